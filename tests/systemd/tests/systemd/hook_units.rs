@@ -16,6 +16,7 @@ promote)
     ip address replace 192.0.2.7/32 dev lo && echo here >/srv/boss || exit 1
     systemctl start my-job
     setsid sh -c 'sleep 4711 & sleep 4711' </dev/null >/dev/null 2>&1 &
+    cat /proc/self/cgroup >/srv/groups
     echo worked; env >/srv/environment; cat /proc/self/oom_score_adj >/srv/oom; cat >/srv/facts ;;
 demote)
     systemctl stop my-job

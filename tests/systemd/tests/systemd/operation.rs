@@ -103,6 +103,10 @@ fn hooks_are_children_of_bossd_and_may_do_whatever_root_may() {
     machine.done("ip address show dev lo | grep 192.0.2.7 && test -e /srv/boss");
     machine.done("systemctl is-active my-job && mountpoint /mnt/data");
     assert_eq!(machine.run("systemctl list-units --all --no-legend 'boss-hook-*'").text, "");
+    // Version 1 comes first in the list, if systemd tracks its services with it.
+    let groups = machine.done("grep -E ':name=systemd:|^0::' /srv/groups");
+    let group = groups.lines().find(|line| line.contains("/bossd.service"));
+    assert!(group.is_some_and(|line| line.ends_with("/bossd.service/20-work.hook")), "{groups}");
     machine.logged("worked");
     machine.done("bossctl drain --wait");
     let second = site.boss_after(&first);
