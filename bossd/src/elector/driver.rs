@@ -351,8 +351,8 @@ impl Driver {
             }
             // It may have been added since it tried to connect.
             PeerEvent::Candidate { name, .. } if self.is_member(&name) => {}
-            PeerEvent::Candidate { name, address, version } => {
-                self.background.note_candidate(&name, &address, version);
+            PeerEvent::Candidate { name, address, version, can_join } => {
+                self.handle_candidate(name, &address, version, can_join);
                 self.pictured = None;
             }
             PeerEvent::Unlisted { name, address } => {

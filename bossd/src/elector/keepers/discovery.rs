@@ -82,8 +82,23 @@ impl Driver {
         self.add_observer(server, is_logged);
     }
 
+    /// Handles a new server that has tried to connect. If it has found the cluster by DNS or by its
+    /// file, it may send no announcements.
+    pub(crate) fn handle_candidate(
+        &mut self,
+        node: String,
+        address: &str,
+        version: Option<String>,
+        can_join: bool,
+    ) {
+        self.background.note_candidate(&node, address, version.clone());
+        if let (Ok(address), Some(version)) = (address.parse(), version) {
+            self.add_observer(&Server { node, address, version, can_join }, true);
+        }
+    }
+
     /// Adds a new server to the cluster if this node leads and may do that. Until it is a member,
-    /// each of its announcements leads here again.
+    /// each of its announcements leads here again, and one attempt to connect in a minute.
     fn add_observer(&mut self, server: &Server, is_logged: bool) {
         let is_wanted = self.background.config().discovery.auto_join && server.can_join;
         // A voter of the first release would not understand the list (PROTOCOL.md 6).

@@ -119,6 +119,8 @@ pub enum PeerEvent {
         address: String,
         /// The version of its bossd. The first release does not send it.
         version: Option<String>,
+        /// It knows how members change, and has no vote in its own file.
+        can_join: bool,
     },
     /// A node with a committed cluster state has tried to connect, and is not in this node's list.
     /// It was removed, or another member has a newer list with it. Reported like a candidate.

@@ -11,7 +11,7 @@ use election::{Moment, Span};
 use quinn::SendStream;
 
 use super::frame::Frame;
-use super::hello::{Hello, MEMBERS, NOT_MEMBER};
+use super::hello::{FOUNDS, Hello, MEMBERS, NOT_MEMBER};
 use super::roster::PeerHandle;
 use super::setback::Setback;
 use super::shared::PeerLayer;
@@ -58,7 +58,8 @@ pub(super) async fn judge(
     if hello.unborn {
         if shared.newcomers.is_news(name, now()) {
             let (name, version) = (name.clone(), hello.release());
-            shared.emit(PeerEvent::Candidate { name, address, version }).await;
+            let can_join = hello.features & MEMBERS != 0 && hello.features & FOUNDS == 0;
+            shared.emit(PeerEvent::Candidate { name, address, version, can_join }).await;
         }
         return Err(Setback::Refused(unknown));
     }

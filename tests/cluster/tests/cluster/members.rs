@@ -115,6 +115,28 @@ fn a_server_is_added_by_one_command_and_becomes_boss_and_another_is_removed() {
 }
 
 #[test]
+fn a_new_server_that_connects_without_an_announcement_is_added_by_auto_join() {
+    let places = [(); 4].map(|()| Place { address: free_address(), launcher: Vec::new() });
+    let mut bed = Bed::prepare_at(&quick(&["alpha", "beta", "gamma", "delta"]), &places);
+    let address = without_delta(&bed);
+    for index in 0..3 {
+        let file = bed.node(index).dir.join("node.toml");
+        edit(&file, "[control]", "[discovery]\nauto-join = \"observer\"\n\n[control]");
+        bed.start_node(index).expect("started");
+    }
+    let boss = bed.boss();
+    bed.logged(boss.index, "members can change");
+    bed.start_node(3).expect("started");
+    all_say(&mut bed, "delta is an observer at its address, and there is a boss", |status| {
+        let delta = status.member("delta").filter(|delta| delta.address == address);
+        status.boss.is_some() && delta.is_some_and(|delta| delta.kind == Kind::Observer)
+    });
+    bed.logged(boss.index, "adding delta at ");
+    bed.agree_on(&boss);
+    assert_eq!(bed.judge(Some(&boss)).len(), 1, "no failover");
+}
+
+#[test]
 fn a_server_moves_after_one_command_and_without_a_failover() {
     let places = [(); 3].map(|()| Place { address: free_address(), launcher: Vec::new() });
     let mut bed = Bed::prepare_at(&quick(&["alpha", "beta", "gamma"]), &places);

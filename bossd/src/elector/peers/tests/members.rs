@@ -147,7 +147,9 @@ async fn a_new_node_is_reported_once_with_its_address_and_reads_how_to_add_it() 
     let address = cluster.address("beta").to_string();
     let command = format!("it waits to be added: `bossctl member add beta {address}`");
     let version = Some(env!("CARGO_PKG_VERSION").to_owned());
-    let candidate = PeerEvent::Candidate { name: "beta".to_owned(), address, version };
+    // It has a vote in its own file.
+    let (name, can_join) = ("beta".to_owned(), false);
+    let candidate = PeerEvent::Candidate { name, address, version, can_join };
     assert_eq!(alpha.event().await, candidate);
     beta.refused(&command).await;
     alpha.refused(&command).await;
