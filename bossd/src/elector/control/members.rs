@@ -4,7 +4,7 @@
 use control::interface::{ChangeMember, MemberChange};
 use control::model::Kind;
 use control::varlink::Fault;
-use election::{ClusterState, DEFAULT_PRIORITY, Member, NodeId};
+use election::{ClusterState, DEFAULT_PRIORITY, NodeId};
 
 use crate::elector::orders::MemberOrder;
 use crate::elector::orders::members::model_kind;
@@ -46,8 +46,8 @@ pub(super) fn order(asked: ChangeMember) -> Result<MemberOrder, Fault> {
 }
 
 /// Returns the changes that give `cluster` the members of `file`. Members are added before others
-/// are removed, unless a new member gets their address. A new member votes only when it has caught
-/// up, and no later step waits for that.
+/// are removed, unless another member gets their address. A new member votes only when it has
+/// caught up, and no later step waits for that.
 pub(super) fn steps(cluster: &ClusterState, file: &ClusterState) -> Vec<ChangeMember> {
     let mut listed: Vec<_> = file.members.iter().collect();
     // The order in the file becomes the order of joining.
@@ -55,11 +55,8 @@ pub(super) fn steps(cluster: &ClusterState, file: &ClusterState) -> Vec<ChangeMe
     let (mut removed, mut moved, mut added) = (Vec::new(), Vec::new(), Vec::new());
     let (mut promoted, mut demoted, mut last) = (Vec::new(), Vec::new(), Vec::new());
     for (name, member) in cluster.members.iter().filter(|(name, _)| !has(file, name)) {
-        let is_replaced = |(other, new): &(&NodeId, &Member)| {
-            new.address == member.address && !has(cluster, other)
-        };
-        let into =
-            if file.members.iter().any(|new| is_replaced(&new)) { &mut removed } else { &mut last };
+        let is_replaced = file.members.iter().any(|(_, new)| new.address == member.address);
+        let into = if is_replaced { &mut removed } else { &mut last };
         into.push(ChangeMember::remove(name.as_str()));
     }
     for (name, new) in listed {
@@ -85,7 +82,7 @@ fn has(state: &ClusterState, name: &NodeId) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use election::{Address, Members, Policy, Profile, Timing};
+    use election::{Address, Member, Members, Policy, Profile, Timing};
 
     use super::*;
 
@@ -133,6 +130,8 @@ mod tests {
         let wanted =
             [ChangeMember::remove("b"), ChangeMember::add("c", "host:2", Kind::Voter, Some(100))];
         assert_eq!(steps(&cluster, &file), wanted);
+        let wanted = [ChangeMember::remove("b"), ChangeMember::set_address("a", "host:2")];
+        assert_eq!(steps(&cluster, &state(&[("a", 2, Voter)])), wanted);
     }
 
     #[test]
