@@ -59,7 +59,7 @@ pub use health::{CheckConfig, CheckKind};
 pub use keepalived::{KeepalivedConfig, KeepalivedSection, Subject};
 pub use keys::{SECTIONS, Scope, Section};
 pub use places::file_of_instance;
-pub use report::report;
+pub use report::{present_members, report};
 pub use script::Script;
 pub use server::CONTROL_SOCKET;
 // There is a crate of this name too.

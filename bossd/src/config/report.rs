@@ -6,9 +6,9 @@ mod store;
 use std::fmt::{self, Write as _};
 
 use control::report::advice_for_pairs;
-use election::{Criterion, Failback, Health, Kind, NodeId, WhenAllFail, ranking, sizes};
+use election::{Criterion, Failback, Health, Kind, Members, NodeId, WhenAllFail, ranking, sizes};
 
-use super::{Attach, Config, HooksConfig, OnFenceFailure, Repeat};
+use super::{Attach, ClusterConfig, Config, HooksConfig, OnFenceFailure, Repeat};
 
 /// Returns the report. `processes` is the number of processes on the server, if the configuration
 /// is for this one.
@@ -16,7 +16,7 @@ pub fn report(config: &Config, processes: Option<u64>) -> String {
     let mut report = Report(String::new());
     report.files(config);
     report.members(config);
-    report.quorum(config);
+    report.quorum(&config.cluster.state.members);
     report.roles(config);
     report.store(config);
     report.timing(config);
@@ -28,6 +28,25 @@ pub fn report(config: &Config, processes: Option<u64>) -> String {
     report.checks(config);
     report.tasks(config);
     report.0
+}
+
+/// Returns a section about the `present` members of the cluster, if they or their kinds are not those
+/// in the file. Commands change them and leave the file as it is.
+pub fn present_members(file: &ClusterConfig, present: &ClusterConfig) -> Option<String> {
+    let kinds = |cluster: &ClusterConfig| -> Vec<_> {
+        cluster.state.members.iter().map(|(name, member)| (name.clone(), member.kind)).collect()
+    };
+    let members = kinds(present);
+    if file.name != present.name || kinds(file) == members {
+        return None;
+    }
+    let mut report = Report(String::new());
+    report.heading("present members, which count instead of those in the file");
+    for (name, kind) in members {
+        report.line(&format!("member {name}"), &kind.name());
+    }
+    report.quorum(&present.state.members);
+    Some(report.0)
 }
 
 struct Report(String);
@@ -79,8 +98,7 @@ impl Report {
         self.line("hold-off", &format_args!("{} after a failed promote", state.policy.hold_off));
     }
 
-    fn quorum(&mut self, config: &Config) {
-        let members = &config.cluster.state.members;
+    fn quorum(&mut self, members: &Members) {
         let votes = members.voting().count();
         let survived = votes - members.quorum();
         let eligible = members.iter().filter(|(_, member)| member.kind == Kind::Voter).count();
@@ -98,6 +116,12 @@ impl Report {
                 survives(survived + 1)
             )),
             _ => {}
+        }
+        if votes > 1 {
+            self.note(
+                "Without a quorum there is no boss. If it is lost for good, see \"A lost majority\" \
+                 in bossd(8).",
+            );
         }
     }
 

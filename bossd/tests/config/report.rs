@@ -24,6 +24,8 @@ cluster
                     promote
   quorum                 2 of 3 votes, survives the loss of 1 \
                     server
+                         Without a quorum there is no boss. If it is lost for good, see \
+                    \"A lost majority\" in bossd(8).
 
 timing
   profile                lan

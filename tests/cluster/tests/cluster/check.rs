@@ -52,6 +52,26 @@ fn a_check_fails_without_certificates_unless_they_are_on_another_machine() {
 }
 
 #[test]
+fn a_check_advises_on_the_present_members_if_the_file_has_others() {
+    let server = Server::new();
+    let file = fs::read_to_string(server.at("cluster.toml")).expect("it has one");
+    let with_copy = |more: &str, options: &[&str]| {
+        let copy = format!("# cluster 7\n{file}{more}");
+        fs::write(server.at("tls/node.cluster"), copy).expect("ours");
+        let (status, said) = server.check(options);
+        assert_eq!(status, Some(0), "{said}");
+        said.split_once("\npresent members").map(|(_, section)| section.to_owned())
+    };
+    assert_eq!(with_copy("", &[]), None);
+    let delta = "[[member]]\nname = \"delta\"\naddress = \"127.0.0.1:9\"\n";
+    let said = with_copy(delta, &[]).expect("there are four");
+    for text in ["member delta", "3 of 4 votes", "4 votes survive no more losses than 3"] {
+        assert!(said.contains(text), "{said}");
+    }
+    assert_eq!(with_copy(delta, &["--elsewhere"]), None);
+}
+
+#[test]
 fn a_check_refuses_a_key_that_an_ordinary_user_owns() {
     if !Uid::effective().is_root() {
         println!("SKIPPED a_check_refuses_a_key_that_an_ordinary_user_owns: it needs root");
