@@ -3,9 +3,11 @@
 use std::fs;
 use std::ops::Sub;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use network::Space;
 use network::command::run;
+use nix::time::{clock_getcpuclockid, clock_gettime};
 use nix::unistd::Pid;
 
 /// Returns the memory of these processes in kilobytes. Shared pages count in proportion (PSS).
@@ -47,9 +49,14 @@ pub fn pss_by_kind(pids: &[Pid]) -> [(&'static str, u64); 4] {
     kinds
 }
 
-/// Returns the processor time of all threads of these processes, in nanoseconds.
+/// Returns the processor time of these processes, in nanoseconds. Threads that have ended count as
+/// well: bossd ends those that have had nothing to do for a while.
 pub fn cpu_ns(pids: &[Pid]) -> u64 {
-    pids.iter().flat_map(|pid| threads(*pid)).map(|thread| run_ns(&thread)).sum()
+    let of = |pid: &Pid| {
+        let time = clock_getcpuclockid(*pid).and_then(clock_gettime).ok()?;
+        u64::try_from(Duration::from(time).as_nanos()).ok()
+    };
+    pids.iter().filter_map(of).sum()
 }
 
 /// Returns how often the threads of these processes have waited for something, and so have been woken.
@@ -131,5 +138,26 @@ impl Sub for Traffic {
 
     fn sub(self, before: Self) -> Self {
         Self { packets: self.packets - before.packets, bytes: self.bytes - before.bytes }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use nix::time::ClockId;
+
+    use super::*;
+
+    #[test]
+    fn the_processor_time_of_a_thread_that_has_ended_still_counts() {
+        let own = [Pid::this()];
+        let before_ns = cpu_ns(&own);
+        let work = || {
+            let used = || clock_gettime(ClockId::CLOCK_THREAD_CPUTIME_ID).expect("it exists");
+            while Duration::from(used()) < Duration::from_millis(50) {
+                std::hint::spin_loop();
+            }
+        };
+        std::thread::spawn(work).join().expect("no panic");
+        assert!(cpu_ns(&own) >= before_ns + 50_000_000);
     }
 }

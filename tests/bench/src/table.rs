@@ -207,7 +207,7 @@ fn of_memory(part: &Part) -> String {
 
 fn of_cpu(part: &Part) -> String {
     let mut text =
-        "## CPU\n\nPercent of one processor, all threads (schedstat), and how often a thread woke up per \
+        "## CPU\n\nPercent of one processor, all threads, and how often a thread woke up per \
          second, over one minute in which all contenders run side by side.\n\n"
             .to_owned();
     let [boss, follower] = ["boss", "follower"].map(duties::wake_ups);
