@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use harness::{boot_ns, until};
-use network::{Client, WebSite};
+use network::{Client, SHARED, WebSite};
 
 use crate::contender::{Boss, Contender, Fault, Keepalived, Service, USUAL};
 use crate::field::{Settings, pass};
@@ -74,7 +74,8 @@ fn start(settings: &Settings) -> Vec<Box<dyn Contender>> {
 impl Served {
     fn new(contender: Box<dyn Contender>) -> Self {
         let web_site = WebSite::start(contender.lan()).unwrap_or_else(|why| panic!("{why}"));
-        let client = Client::start(contender.lan(), &[]).unwrap_or_else(|why| panic!("{why}"));
+        let client =
+            Client::start(contender.lan(), &[SHARED.into()]).unwrap_or_else(|why| panic!("{why}"));
         Self { client, _web_site: web_site, contender }
     }
 

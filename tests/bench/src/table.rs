@@ -112,10 +112,11 @@ fn of_failover(part: &Part) -> String {
 }
 
 fn of_client(part: &Part) -> String {
-    let mut text = "## Wait of a client\n\nA client requests a page at the virtual address every 10 ms. It \
-                    keeps its connection, and opens another one if an answer is late. The figure is the \
-                    longest time from a request to the first answer to it or a later one, in \
-                    milliseconds: median (minimum to maximum). The web site runs on all hosts. \
+    let mut text = "## Wait of a client\n\nA client requests a page at the virtual address every 10 ms, and \
+                    sends a ping as often. It keeps its connection, and opens another one if an answer \
+                    is late. The figure is the longest time from a request or a ping to the first \
+                    answer to it or a later one, in milliseconds: median (minimum to maximum). The \
+                    web site runs on all hosts. \
                     `bossctl switchover` is the planned move; keepalived has no such command.\n\n"
         .to_owned();
     table(&mut text, part, &client::columns(), |part, name, what| {
