@@ -12,6 +12,8 @@ use crate::results::Part;
 use crate::{durable_write, milliseconds};
 
 pub const PART: &str = "failover";
+/// The longest time after the loss of a host that `bossd --check` computes.
+pub const BOUND: &str = "bound, worst";
 
 /// Runs this part and returns the contenders, to be judged. The results are saved after each round.
 pub fn run(
@@ -25,7 +27,7 @@ pub fn run(
     for contender in &all {
         if let Some(bounds) = contender.bounds() {
             part.add(&contender.name(), "bound, least", bounds.least_ms as f64);
-            part.add(&contender.name(), "bound, worst", bounds.worst_ms as f64);
+            part.add(&contender.name(), BOUND, bounds.worst_ms as f64);
         }
     }
     for round in 1..=settings.runs {

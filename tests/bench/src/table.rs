@@ -8,6 +8,7 @@ use std::path::Path;
 use anyhow::{Context, bail};
 
 use crate::contender::{Fault, ONE};
+use crate::failover::BOUND;
 use crate::results::{Part, Results};
 use crate::wanted::{self, Verdict};
 use crate::{client, duties, failover, http, idle, instances, observers, unwanted};
@@ -370,6 +371,7 @@ fn short(results: &Results) -> Option<String> {
         "network process killed",
         "main process killed",
         "planned stop",
+        "client waits: planned stop",
         "client waits: check fails",
         "client waits: server lost",
         "memory",
@@ -385,6 +387,7 @@ fn short(results: &Results) -> Option<String> {
             ms(name, Fault::NetworkKilled.name()),
             ms(name, Fault::MainKilled.name()),
             ms(name, Fault::Stopped.name()),
+            wait(name, Fault::Stopped),
             wait(name, Fault::Ill),
             wait(name, Fault::HostLost),
             memory(name),
@@ -395,17 +398,22 @@ fn short(results: &Results) -> Option<String> {
         words.extend(cells.into_iter().map(|cell| cell.unwrap_or_else(|| "-".to_owned())));
         line(&mut text, &words);
     }
-    let runs = failover.rows.iter().find(|row| row.what == Fault::HostLost.name());
+    let runs = |part: &Part| {
+        let row = part.rows.iter().find(|row| row.what == Fault::HostLost.name());
+        row.map_or(0, |row| row.values.len())
+    };
     let _ = writeln!(
         text,
         "\nTimes run from the fault to the start of the next master's action: medians of {} runs, each host in its\n\
          own network namespace ({}). A client of the virtual address waits\n\
-         from its first lost request to the next answer. Memory: the largest of the three hosts after many failovers.\n\
+         from its first lost request or ping to the next answer: medians of {} runs.\n\
+         Memory: the largest of the three hosts after many failovers.\n\
          CPU: when idle. Unwanted failovers: in {} minutes with all processors busy and {} % packet loss.\n\
          [tests/bench/RESULTS.md](tests/bench/RESULTS.md) has the method, the configurations and the spread; `cargo\n\
          run --release -p bench` measures your machine.",
-        runs.map_or(0, |row| row.values.len()),
+        runs(failover),
         failover.machine,
+        results.part(client::PART).map_or(0, runs),
         figure(results.part(unwanted::PART), "minutes"),
         figure(results.part(unwanted::PART), "loss"),
     );
@@ -417,4 +425,26 @@ fn figure(part: Option<&Part>, what: &str) -> String {
     part.and_then(|part| part.median("run", what)).map_or_else(|| "no".to_owned(), count)
 }
 
-const BOUND: &str = "bound, worst";
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_readme_has_the_waits_of_a_client_in_the_row_of_each_contender() {
+        let (mut failovers, mut waits) = (Part::default(), Part::default());
+        for name in ["boss lan", "keepalived 1 s"] {
+            failovers.enter(name.to_owned(), String::new());
+            for (fault, ms) in [(Fault::Stopped, 1.0), (Fault::Ill, 2.0), (Fault::HostLost, 3.0)] {
+                waits.add(&format!("{name}{ONE}"), fault.name(), ms);
+            }
+        }
+        let mut results = Results::default();
+        results.set(failover::PART, failovers);
+        results.set(client::PART, waits);
+        let text = short(&results).expect("there is a part for failovers");
+        for name in ["boss lan", "keepalived 1 s"] {
+            let row = format!("| {name} | - | - | - | - | - | 1.0 ms | 2.0 ms | 3.0 ms | - |");
+            assert!(text.contains(&row), "{text}");
+        }
+    }
+}

@@ -73,6 +73,7 @@ pub fn judge(results: &Results) -> Vec<Verdict> {
     let follower = "boss lan, 4 addresses, 4 checks: CPU of a follower";
     limit(duties::PART, &four, &duties::cpu("follower"), 0.4, follower, " %");
     verdicts.extend(results.part(client::PART).into_iter().flat_map(medians));
+    verdicts.extend(lost_host(results));
     verdicts.extend(results.part(duties::PART).into_iter().flat_map(growths));
     verdicts.extend(results.part(http::PART).into_iter().flat_map(http_costs));
     verdicts
@@ -86,6 +87,14 @@ fn medians(part: &Part) -> Vec<Verdict> {
         Some(below(what, median, 30.0, " ms"))
     };
     PLANNED.iter().filter_map(judge).collect()
+}
+
+/// Judges the longest wait of a client when the boss's host is lost, by the bound of `bossd --check`.
+fn lost_host(results: &Results) -> Option<Verdict> {
+    let cause = Fault::HostLost.name();
+    let bound = results.part(failover::PART)?.median(LAN, failover::BOUND)?;
+    let waits = results.part(client::PART)?.figures(&format!("{LAN}{ONE}"), cause)?;
+    Some(below(format!("boss lan: longest wait of a client, {cause}"), waits.most(), bound, " ms"))
 }
 
 /// Judges what four addresses and four checks add.
@@ -175,6 +184,20 @@ mod tests {
         part.add(SLOW_PEER, Fault::HostLost.name(), 2_001.0);
         assert!(RATIOS[0].judge(&part).expect("both were measured").holds);
         assert_eq!(RATIOS[1].judge(&part), None, "it was not measured");
+    }
+
+    #[test]
+    fn the_loss_of_a_host_must_cost_a_client_less_than_the_bound_each_time() {
+        let (mut failovers, mut waits) = (Part::default(), Part::default());
+        failovers.add(LAN, failover::BOUND, 1_302.0);
+        let mut results = Results::default();
+        results.set(failover::PART, failovers);
+        assert_eq!(lost_host(&results), None, "it was not measured");
+        for (ms, holds) in [(1_200.0, true), (1_400.0, false), (1_200.0, false)] {
+            waits.add(&format!("{LAN}{ONE}"), Fault::HostLost.name(), ms);
+            results.set(client::PART, waits.clone());
+            assert_eq!(lost_host(&results).map(|verdict| verdict.holds), Some(holds));
+        }
     }
 
     #[test]
