@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::os::fd::OwnedFd;
+use std::os::unix::fs::symlink;
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -13,6 +14,8 @@ use bossd::config;
 use bossd::executor::worker::messages::{FromWorker, ToWorker};
 use bossd::ipc;
 use control::model::{Check, CheckState};
+use nix::unistd::{Uid, User};
+use tokio::io::AsyncReadExt;
 use tokio::process::{Child, Command};
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
@@ -128,6 +131,39 @@ async fn a_check_that_goes_wrong_is_named_and_costs_the_others_nothing() {
         let found = &results[name];
         assert!(found.0 == state && found.1.contains(said), "{name}: {found:?}");
     }
+}
+
+#[tokio::test]
+async fn the_program_of_a_check_runs_as_its_user_without_other_groups() {
+    let nobody = User::from_name("nobody").ok().flatten();
+    let (Some(nobody), true) = (nobody, Uid::effective().is_root()) else {
+        let test = "the_program_of_a_check_runs_as_its_user_without_other_groups";
+        return println!("SKIPPED {test}: it needs root and the user nobody");
+    };
+    let more = "user = \"nobody\"\ntimeout = \"20s\"";
+    let mut worker = Worker::start(&shell("who", "echo $(id -u) $(id -G)", more));
+    let check = worker.next().await;
+    let ids = format!("{} {}", nobody.uid, nobody.gid);
+    assert_eq!((check.state, check.said), (CheckState::Ok, Some(ids)));
+}
+
+#[tokio::test]
+async fn the_check_of_a_process_fails_when_that_ends_without_waiting_for_the_interval() {
+    let name = format!("web-{}", std::process::id());
+    let directory = tempfile::tempdir().expect("a directory");
+    let program = directory.path().join(&name);
+    symlink("/bin/sh", &program).expect("a link in our own directory");
+    let mut command = Command::new(program);
+    command.args(["-c", "echo; read line"]).stdin(Stdio::piped()).stdout(Stdio::piped());
+    let mut service = command.kill_on_drop(true).spawn().expect("a shell");
+    service.stdout.as_mut().expect("piped").read_u8().await.expect("it runs, and has its name");
+    let check = format!("[[check]]\nname = \"web\"\nprocess = \"{name}\"\ninterval = \"1h\"\n");
+    let mut worker = Worker::start(&check);
+    assert_eq!(worker.next().await.state, CheckState::Ok);
+    service.kill().await.expect("ours");
+    let check = worker.next().await;
+    let why = format!("there is no process {name}");
+    assert_eq!((check.state, check.said), (CheckState::Failing, Some(why)));
 }
 
 #[tokio::test]

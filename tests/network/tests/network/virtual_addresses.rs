@@ -113,6 +113,11 @@ fn a_host_whose_interface_for_a_virtual_address_is_down_is_not_boss() {
     let words = ["-n", site.lan().host(first.index).name(), "-o", "address", "show", "dev", "web0"];
     let found = run("ip", &words).expect("our own host");
     assert!(found.contains("198.51.100.7/24") && found.contains("web0:vip"), "{found}");
+    let words = ["-n", site.lan().host(first.index).name(), "-o", "address", "show", "dev", "eth0"];
+    let found = run("ip", &words).expect("our own host");
+    let line = found.lines().find(|line| line.contains(&format!("{SHARED6}/128")));
+    let is_so = |line: &str| line.contains("nodad") && line.contains("preferred_lft 0sec");
+    assert!(line.is_some_and(is_so), "it is used at once, and never as a source: {found}");
 
     // The other end of its cable is switched off.
     let [unplugged, other] = others(&site, &[first.index])[..] else { panic!("there are three") };
