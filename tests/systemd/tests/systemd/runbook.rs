@@ -134,9 +134,21 @@ fn no_boss(site: &Site, boss: &Acting) -> Acting {
     site.boss_after(boss)
 }
 
-/// Gamma gets a new disk.
+/// Gamma still runs, and gets a new disk.
 fn replacing_a_server(site: &mut Site, tree: &Tree) {
-    let machine = site.replace(GAMMA, tree);
+    let mut entry = Entry::open("Replacing a server");
+    entry.follow(site, &[]);
+    install(site.replace(GAMMA, tree));
+    entry.follow(site, &[]);
+    entry.follow(site, &[]);
+    site.machine(GAMMA).done(CHECK);
+    entry.follow(site, &[]);
+    entry.end();
+    site.count_in(GAMMA);
+}
+
+/// Boots a new machine, and gives it the package, the hook and the service of the others.
+fn install(machine: &mut Machine) {
     machine.boot();
     machine.done(
         "dpkg --install /mnt/shared/boss-later.deb &&
@@ -144,13 +156,6 @@ fn replacing_a_server(site: &mut Site, tree: &Tree) {
          install -m 0755 /mnt/shared/10-witness /etc/boss/hooks.d/",
     );
     with_web_site(machine);
-    let mut entry = Entry::open("Replacing a server");
-    entry.follow(site, &[]);
-    entry.follow(site, &[]);
-    site.machine(GAMMA).done(CHECK);
-    entry.follow(site, &[]);
-    entry.end();
-    site.count_in(GAMMA);
 }
 
 /// Alpha is left. The token lets others join it, as when it replaces a server.
