@@ -49,7 +49,7 @@ fn trouble_and_planned_work_end_as_the_runbook_says() {
     let fifth = with_boss(&site, &fourth, ALPHA);
     replacing_a_server(&mut site, &tree);
     site.agree_on(&fifth);
-    let last = a_lost_majority(&mut site, &fifth);
+    let last = a_lost_majority(&mut site, &tree, &fifth);
     site.judge(Some(&last));
 }
 
@@ -158,8 +158,8 @@ fn install(machine: &mut Machine) {
     with_web_site(machine);
 }
 
-/// Alpha is left. The token lets others join it, as when it replaces a server.
-fn a_lost_majority(site: &mut Site, boss: &Acting) -> Acting {
+/// Alpha is left, and a new beta joins it.
+fn a_lost_majority(site: &mut Site, tree: &Tree, boss: &Acting) -> Acting {
     site.power_off(BETA);
     site.power_off(GAMMA);
     until("alpha is alone", || {
@@ -170,9 +170,17 @@ fn a_lost_majority(site: &mut Site, boss: &Acting) -> Acting {
     });
     let mut entry = Entry::open("A lost majority");
     entry.follow(site, &[]);
-    let said = entry.follow(site, &[]);
-    assert!(said.contains("bossctl join "), "{said}");
+    install(site.replace(BETA, tree));
+    entry.follow(site, &[]);
+    site.machine(BETA).done(CHECK);
+    entry.follow(site, &[]);
     entry.end();
+    site.count_in(BETA);
+    until("beta has a vote", || {
+        let seen = site.seen();
+        let quorum = seen[ALPHA].status()?.quorum;
+        (quorum.voters == 2 && quorum.connected == 2).then_some(())
+    });
     site.boss_after(boss)
 }
 
