@@ -69,6 +69,18 @@ pub(super) fn sites<'s>(
         let first = invented.iter().filter_map(|index| distinct[*index].server.instances.first());
         findings.add(Kind::Note, text, first.map(|instance| instance.at.clone()));
     }
+    let own = host.name();
+    let is_of_host = |(source, name): &(&&Source, &String)| {
+        source.is_here && source.name.is_none() && **name == own
+    };
+    if let Some((source, _)) = distinct.iter().zip(&names).find(is_of_host) {
+        let text = format!(
+            "This file is that of this machine, so its server has the host name, {own}. To choose \
+             another name, import again with `NAME=FILE`."
+        );
+        let first = source.server.instances.first();
+        findings.add(Kind::Note, text, first.map(|instance| instance.at.clone()));
+    }
     let sites = distinct.into_iter().zip(names);
     sites
         .map(|(source, name)| Site { name, is_here: source.is_here, server: &source.server })

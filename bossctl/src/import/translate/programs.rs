@@ -25,7 +25,16 @@ pub(super) fn user(
     let user = match &command.user {
         Some(User { name, group: None }) => Some(name.clone()),
         Some(User { name, group: Some(group) }) => Some(format!("{name}:{group}")),
-        None if site.is_here => has_usual_user(host).then(|| USUAL_USER.to_owned()),
+        None if site.is_here => {
+            let user = has_usual_user(host).then(|| USUAL_USER.to_owned());
+            let (has, who) = if user.is_some() { ("the", "that user") } else { ("no", "root") };
+            let text = format!(
+                "No file names a user for these scripts. This machine has {has} user \
+                 {USUAL_USER}, so they run as {who}, as with keepalived."
+            );
+            findings.add(Kind::Note, text, [command.at.clone()]);
+            user
+        }
         None => {
             let text = format!(
                 "No file names a user for these scripts, so boss runs them as root. keepalived \

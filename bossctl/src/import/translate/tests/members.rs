@@ -104,6 +104,21 @@ fn names_come_from_the_command_line_the_host_or_a_router_id_that_can_be_one() {
 }
 
 #[test]
+fn a_name_or_a_user_that_was_read_on_this_machine_is_told() {
+    let told = |name: Option<&str>, is_here, users| {
+        let mut server = unicast("192.0.2.1", &["192.0.2.2"], 2);
+        server.instances[0].trackers = vec![script("/x.sh", Weight::Fault)];
+        let source = Source { name: name.map(str::to_owned), is_here, server };
+        let import = translate(&[source], &Table { users, ..Table::default() });
+        ["has the host name, here", "machine has the user", "machine has no user"]
+            .map(|text| import.tells(Kind::Note, text))
+    };
+    assert_eq!(told(None, true, vec!["keepalived_script"]), [true, true, false]);
+    assert_eq!(told(Some("lb1"), true, Vec::new()), [false, false, true]);
+    assert_eq!(told(None, false, vec!["keepalived_script"]), [false; 3]);
+}
+
+#[test]
 fn the_address_of_this_machine_is_used_only_if_it_is_the_server() {
     let host = Table {
         addresses: ["fe80::1", "192.0.2.100", "192.0.2.7"].map(ip).to_vec(),
