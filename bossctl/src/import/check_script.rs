@@ -32,6 +32,17 @@ pub fn look(script: &HostFile, timeout: Option<Duration>) -> Vec<Remark> {
     remarks
 }
 
+/// Returns the remarks about a command line that stands in keepalived.conf itself.
+pub fn look_at_command(argv: &[String], is_check: bool) -> Vec<Remark> {
+    let text = argv.join(" ");
+    let lines = Line::all(&text);
+    let mut remarks = starts_keepalived(&lines);
+    if is_check {
+        remarks.extend(stops_keepalived(&lines));
+    }
+    remarks
+}
+
 /// `bossd` refuses to run such a script, with the same remedies.
 fn rights(script: &HostFile) -> Vec<Remark> {
     let (path, mode, owner) = (script.path.display(), script.mode, script.owner);

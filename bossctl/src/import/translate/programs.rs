@@ -75,6 +75,10 @@ pub(super) fn read(
                     better into a file that only root can read.";
         findings.add(Kind::New, text, [command.at.clone()]);
     }
+    for remark in check_script::look_at_command(&argv, timeout.is_some()) {
+        let text = format!("Look at {}. {}", secrets::shown(&argv), remark.text);
+        findings.add(Kind::New, text, [command.at.clone()]);
+    }
     let Some(path) = script(&argv) else { return argv };
     let Some(file) = host.file(Path::new(path)) else {
         if site.is_here {

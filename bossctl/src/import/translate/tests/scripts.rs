@@ -198,6 +198,20 @@ fn mistakes_in_a_script_are_told_with_their_line() {
 }
 
 #[test]
+fn a_command_line_that_stops_or_starts_keepalived_is_told() {
+    let told = |check: &str, fault: &str| {
+        let mut one = instance("VI_1", 51, 100, &["192.0.2.10"]);
+        one.trackers = vec![script(check, Weight::Fault)];
+        one.scripts.fault = Some(command(fault));
+        let found = import([server(vec![one])]);
+        ["It stops keepalived", "It starts keepalived"].map(|text| found.tells(Kind::New, text))
+    };
+    let stops = "/bin/sh -c 'pidof nginx || systemctl stop keepalived'";
+    assert_eq!(told(stops, "/etc/keepalived/fault.sh"), [true, false]);
+    assert_eq!(told("killall -0 keepalived", "/etc/init.d/keepalived restart"), [false, true]);
+}
+
+#[test]
 fn a_space_in_the_path_of_a_script_is_kept_if_only_that_file_exists() {
     let check = |files| {
         let host = Table { files, ..Table::default() };
