@@ -35,7 +35,27 @@ pub(super) fn of(sites: &[Site<'_>], findings: &mut Findings) -> Option<String> 
         );
         findings.add(Kind::New, told, with_it().map(|site| site.server.balancing[0].at.clone()));
     }
+    let scripts = with_it().flat_map(|site| downs(&site.server.balancing));
+    let places: Vec<_> = scripts.map(|line| line.at.clone()).collect();
+    if !places.is_empty() {
+        let told = "keepalived still calls these scripts when a real server fails. If one stops \
+                    keepalived so that the address moves, that no longer works: boss keeps the \
+                    address. Remove it, and write a `[[check]]` for that service.";
+        findings.add(Kind::New, told, places);
+    }
     Some(text)
+}
+
+/// Returns the lines that call a script when real servers fail.
+fn downs(statements: &[Statement]) -> Vec<&Statement> {
+    let mut found = Vec::new();
+    for statement in statements {
+        if matches!(statement.words[0].as_str(), "notify_down" | "quorum_down") {
+            found.push(statement);
+        }
+        found.extend(downs(statement.block.as_deref().unwrap_or_default()));
+    }
+    found
 }
 
 /// Names the virtual servers for a sentence.

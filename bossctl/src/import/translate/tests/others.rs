@@ -43,6 +43,16 @@ fn load_balancing_stays_with_keepalived_and_is_told_first() {
 }
 
 #[test]
+fn a_script_of_the_load_balancer_that_may_stop_keepalived_is_told() {
+    for (line, is_told) in [("notify_down /mysql.sh", true), ("notify_up /mysql.sh", false)] {
+        let real = block("real_server 192.0.2.11 3306", vec![statement(line)]);
+        let balancing = vec![block("virtual_server 192.0.2.10 3306", vec![real])];
+        let found = import([Server { balancing, ..with_address() }]);
+        assert_eq!(found.tells(Kind::New, "boss keeps the address"), is_told, "{line}");
+    }
+}
+
+#[test]
 fn mirrored_connections_are_a_hook_that_can_be_enabled() {
     let text = "lvs_sync_daemon_inteface eth0";
     let others = vec![other(VRRP_INSTANCE, text, Some("VI_1"))];
