@@ -35,7 +35,19 @@ impl HooksReport {
             let user = user.unwrap_or_else(|| "the user of bossd".to_owned());
             report.line(&script.name, &format!("{} runs as {user}", script.path.display()));
         }
+        if config.keepalived.scripts().next().is_some() {
+            report.differences(config);
+        }
         report
+    }
+
+    /// Says why a script that ran under keepalived can behave differently. Its file does not show
+    /// that.
+    fn differences(&mut self, config: &Config) {
+        self.line("unlike in keepalived", "an exit status other than 0 is a failure");
+        let timeout = config.hooks.timeout;
+        self.line("", &format!("a script is killed after {timeout}, sooner in an urgent demote"));
+        self.line("", "what it leaves in the background can be ended with it; see boss-hooks(7)");
     }
 
     /// Returns the report for another machine.
@@ -157,6 +169,16 @@ mod tests {
         let found = report(&config);
         assert!(found.wrong[0].contains("mkdir -p"), "{found:?}");
         assert!(HooksReport::elsewhere(&config).wrong.is_empty());
+    }
+
+    #[test]
+    fn what_differs_from_keepalived_is_said_only_if_there_are_its_scripts() {
+        let home = tempfile::tempdir().expect("a directory");
+        let text = |more: &str| HooksReport::elsewhere(&config_with(home.path(), more)).text;
+        let (with, without) = (text("[keepalived]\nnotify = \"/bin/true\"\n"), text(""));
+        for part in ["exit status", "is killed after", "in the background"] {
+            assert!(with.contains(part) && !without.contains(part), "{part}: {with}{without}");
+        }
     }
 
     #[test]
