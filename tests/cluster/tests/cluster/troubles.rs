@@ -61,6 +61,30 @@ fn all_members_tell_the_trouble_of_one_within_two_seconds() {
     all_tell(&bed, &Trouble { index: boss.index, reason, level: Level::Unsafe, why_not: reason });
 }
 
+#[test]
+fn a_failed_promote_is_named_with_hook_exit_status_and_output_on_all_members() {
+    let mut plan = jobs();
+    plan.election = "hold-off = \"10m\"".to_owned();
+    plan.members[0].priority = 200;
+    let mut bed = Bed::prepare(&plan);
+    does(&bed, 0, "promote", "echo no room; exit 3\n");
+    bed.start_all().expect("started");
+    let boss = bed.boss();
+    let is_named =
+        |text: &str| text.contains("50-job exited with status 3") && text.contains("no room");
+    // `journalctl -p err` shows the lines of this level.
+    let line = bed.logged(0, "promote failed: 50-job");
+    assert!(line.contains("ERROR") && is_named(&line), "{line}");
+    for asked in 0..bed.size() {
+        for command in [&["status", "--json"][..], &["explain", "--json", "alpha"]] {
+            until(&format!("the hook in {command:?} of member {asked}"), || {
+                is_named(&ctl(&bed, asked, command).1).then_some(())
+            });
+        }
+    }
+    bed.judge(Some(&boss));
+}
+
 /// Ends when the test allows this event.
 const WAITS: &str = "while [ ! -e \"$d/go-$1\" ]; do sleep 0.02; done\n";
 
