@@ -12,6 +12,7 @@
 //! | thread of the elector for observers that are not members ([`elector::observers`]) | these observers, and the composed status | nothing: passes on what the leader says |
 //! | store thread of the elector (`elector::store`) | the store with the third vote of two servers | nothing: carries out the requests of [`election::Proxy`] |
 //! | discovery thread of the elector ([`elector::discovery`]) | announcements of other servers | nothing: reports their addresses |
+//! | reload thread of each process, only during a reload | the new files, and the look-ups of their names | nothing: reports the files, or their errors |
 //! | log thread of each process ([`logging`]) | the journal or standard error | nothing |
 //! | helper threads of the executor (`blocking`, `periodic_check`, `look_ups`, `record` and others) | disks and programs that may hang | nothing: the main loop never waits for them |
 //! | network thread of the executor (`network`) | the kernel's messages about addresses and interfaces | nothing: sets, announces, restores and removes virtual addresses |

@@ -67,13 +67,16 @@ pub(crate) struct Peer {
 ///
 /// # Methods
 ///
-/// * [`Node::start`] creates a node from the content of its state directory, and
-///   [`Node::take_roles`] lets it have a role.
+/// * [`Node::start`] creates a node from the content of its state directory.
+/// * Three methods configure it: [`Node::take_roles`] lets it have a role,
+///   [`Node::wait_for_others`] delays its first campaign, and [`Node::set_founds`] allows or forbids
+///   it to found a cluster.
 /// * `handle_*` methods take an input: a message, the passing of time, a new or lost connection, a
 ///   report of the executor, the result of a write, or a command. Read both clocks after the input
 ///   was received, and pass them as `now`.
 /// * [`Node::ready`] returns the output: effects to carry out, and at most one write.
 /// * [`Node::wake`] returns how long the node can wait for the next [`Node::handle_timeout`].
+/// * The features `model` and `mutants` add methods for tests.
 /// * All other methods only read, for example [`Node::snapshot`] and [`Node::preview`].
 ///
 /// # Order of calls
