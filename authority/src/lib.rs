@@ -25,7 +25,6 @@ pub use error::AuthorityError;
 /// The authority, as read from its directory.
 pub struct Authority {
     pub cluster: String,
-    /// Its certificate.
     pub pem: String,
     pub id: AuthorityId,
     issuer: Issuer<'static, KeyPair>,

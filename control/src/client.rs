@@ -48,11 +48,7 @@ pub enum ClientError {
         "bossd at {socket} does not answer within {} s: look at `journalctl -u bossd`",
         limit.as_secs()
     )]
-    Silent {
-        socket: PathBuf,
-        /// The timeout.
-        limit: Duration,
-    },
+    Silent { socket: PathBuf, limit: Duration },
     /// The daemon ended or closed the connection.
     #[error("bossd at {socket} closed the connection ({why}): try again")]
     Closed {

@@ -55,7 +55,7 @@ pub fn find(block: &'static [Keyword], name: &str) -> Option<&'static Keyword> {
     block.iter().find(|keyword| keyword.name == name)
 }
 
-/// Whether any block has a keyword with this name.
+/// Returns whether any block has a keyword with this name.
 pub fn is_known(name: &str) -> bool {
     fn knows(block: &'static [Keyword], name: &str) -> bool {
         block.iter().any(|keyword| {
@@ -65,7 +65,8 @@ pub fn is_known(name: &str) -> bool {
     knows(ROOT, name)
 }
 
-/// Whether a line can be in a list although it begins like a keyword of the block around the list.
+/// Returns whether a line can be in a list although it begins like a keyword of the block around
+/// the list.
 pub(crate) fn can_be_item(list: &str, line: &[String]) -> bool {
     // Routes and rules have words of their own, and some are the same as keywords.
     list.ends_with("_routes")

@@ -9,7 +9,7 @@ use crate::place::Kind;
 #[cfg(test)]
 mod tests;
 
-/// What proves to a store who asks. It cannot be printed.
+/// The proof of this client's identity for a store. It cannot be printed.
 #[derive(Clone)]
 pub struct Credentials(pub(crate) Secret);
 

@@ -16,7 +16,7 @@ const TAG: &str = "etag";
 
 pub(crate) struct S3 {
     place: Place,
-    /// `None` sends requests without a signature, for stores that know who asks by the network.
+    /// `None` sends requests without a signature, for stores that identify a client by its network.
     signer: Option<Signer>,
 }
 

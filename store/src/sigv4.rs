@@ -46,7 +46,7 @@ pub(crate) struct Signer {
 }
 
 impl Signer {
-    /// Adds the headers that prove who asks. All headers that are there are signed. The target must
+    /// Adds the headers that identify the client. All headers that are there are signed. The target must
     /// have no query and need no encoding.
     pub(crate) fn sign(&self, request: &mut Request, now: Timestamp) {
         let time = now.strftime("%Y%m%dT%H%M%SZ").to_string();

@@ -22,7 +22,6 @@ pub(super) enum Missing {
     Yet(String),
     /// The goal cannot be reached any more, because the change had another result.
     Lost {
-        /// The result.
         what: String,
         /// The nodes that could have taken over, and did not.
         failed: Vec<String>,

@@ -1,6 +1,6 @@
 //! Binds the control socket, which needs privileges. The elector serves it. The socket of another
 //! running bossd stays, because `bossctl` would reach the wrong cluster otherwise. The cluster does not
-//! need the socket, so this bossd starts all the same, with the one in its run directory.
+//! need the socket, so this bossd still starts, with the one in its run directory.
 
 use std::fs;
 use std::io;
@@ -109,7 +109,7 @@ mod tests {
         let ours = bind_one_of(&shared, &own).expect("it starts");
         assert_eq!(path_of(&ours), Some(own.clone()));
         assert!(listener_of(&shared).is_some(), "the other one keeps its socket");
-        // A process that seems to listen in the own run directory is none that counts.
+        // A process that seems to listen in this node's own run directory does not count.
         assert_eq!(path_of(&bind_one_of(&own, &own).expect("it starts")), Some(own.clone()));
         drop(other);
         assert_eq!(path_of(&bind_one_of(&shared, &own).expect("it starts")), Some(shared));

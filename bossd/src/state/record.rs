@@ -124,7 +124,7 @@ impl RecordText {
         }
     }
 
-    /// Parses a record. `state` is that of this server: who has a vote there can have written it.
+    /// Parses a record. `state` is that of this server: only its voters can have written the record.
     pub fn parse(&self, bytes: &[u8], state: &ClusterState) -> Result<Record, NoRecord> {
         let damaged =
             |why: &str| strange(format!("the object is no record of boss: {}", shown(why)));

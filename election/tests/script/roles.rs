@@ -47,7 +47,7 @@ impl World {
         Ok(role.map_or("none", |role| role.name.as_str()))
     }
 
-    /// Whether each of these roles has as many members as the word says.
+    /// Checks that each of these roles has as many members as the word says.
     pub(super) fn check_shared(&self, words: &[&str]) -> Result<(), String> {
         for word in words {
             let (role, want) = word.split_once('=').ok_or_else(|| format!("no number: {word}"))?;

@@ -151,7 +151,7 @@ fn parted(statement: &Statement) -> Option<Statement> {
     Some(Statement { block: statement.block.clone(), ..parted })
 }
 
-/// Whether a line can stand in a block with these keywords.
+/// Returns whether a line can stand in a block with these keywords.
 fn belongs(keywords: &'static [Keyword], line: &Statement) -> bool {
     find(keywords, line.keyword()).is_some_and(|keyword| {
         // A list has no name.

@@ -114,7 +114,7 @@ fn split(line: &Line, remarks: &mut Remarks) -> Option<(Vec<String>, Vec<String>
     Some((argv, others))
 }
 
-/// Whether a word after a command is meant as a user or a group, not as an argument.
+/// Returns whether a word after a command is meant as a user or a group, not as an argument.
 fn can_be_user(word: &str) -> bool {
     const STATES: [&str; 22] = [
         "master",

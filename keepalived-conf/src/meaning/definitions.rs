@@ -23,7 +23,7 @@ pub(super) struct Definitions {
     delays: BTreeMap<String, (Duration, Duration)>,
     /// A file that can have more of them was not found.
     lacks_files: bool,
-    /// So much text was copied for those who track something.
+    /// So much text was copied for the blocks that track something.
     copied: Cell<usize>,
 }
 
@@ -157,7 +157,7 @@ impl Definitions {
         self.all.get_key_value(&(what, meant.to_owned()))
     }
 
-    /// Whether an interface must be down or up for a time before it counts.
+    /// Returns whether an interface must be down or up for a time before it counts.
     pub(super) fn has_delays(&self, interface: &str) -> bool {
         self.delays.contains_key(interface)
     }
@@ -176,7 +176,7 @@ impl Definitions {
         }
     }
 
-    /// Names definitions that nobody tracks.
+    /// Names definitions that no instance or group tracks.
     pub(super) fn tell_unused(&self, server: &Server, remarks: &mut Remarks) {
         let of_instances = server.instances.iter().flat_map(|instance| &instance.trackers);
         let of_groups = server.groups.iter().flat_map(|group| &group.trackers);

@@ -121,7 +121,7 @@ pub(super) fn interface(
     Some(Given { value: name.to_owned(), at: line.at().clone() })
 }
 
-/// Whether there can be no interface with this name.
+/// Returns whether there can be no interface with this name.
 fn is_placeholder(name: &str) -> bool {
     name.contains(['<', '>', '$', '{', '[', '%'])
         || name.contains("INTERFACE")

@@ -1,5 +1,5 @@
 //! The lines of a block, each with its keyword. A builder takes those that it knows, and the rest is
-//! kept for whoever needs it.
+//! kept for the caller.
 
 use crate::finding::{Kind, quote};
 use crate::keywords::Keyword;
@@ -49,7 +49,7 @@ impl Line {
         }
     }
 
-    /// Whether a switch is on. Without a value it is.
+    /// Returns whether a switch is on. Without a value it is.
     pub(super) fn is_on(&self) -> bool {
         let value = self.statement.words.get(1).map(|word| word.to_lowercase());
         !value.is_some_and(|value| ["false", "off", "no", "0"].contains(&value.as_str()))
@@ -125,7 +125,7 @@ impl Lines {
         self.lines.push(line);
     }
 
-    /// Keeps all lines that nobody took. `of` is the instance or group that they belong to.
+    /// Keeps all lines that no parser has taken. `of` is the instance or group that they belong to.
     pub(super) fn keep(self, of: Option<&str>, remarks: &mut Remarks) {
         for line in self.lines {
             remarks.keep(line, of);

@@ -27,7 +27,7 @@ pub(super) const KEYWORDS: [&str; 15] = [
     "version",
 ];
 
-/// Whether a word begins with a number.
+/// Returns whether a word begins with a number.
 pub(super) fn begins(word: &str) -> bool {
     let digits = word.strip_prefix(['-', '+', '.']).unwrap_or(word);
     digits.starts_with(|character: char| character.is_ascii_digit())

@@ -45,7 +45,8 @@ pub(super) fn cut(
     lines
 }
 
-/// Whether the word at `index` is the keyword of a line of its own, after one that begins at `begin`.
+/// Returns whether the word at `index` is the keyword of a line of its own, after one that begins
+/// at `begin`.
 fn begins_line(
     block: &'static [Keyword],
     words: &[tree::Word<'_>],
@@ -74,7 +75,7 @@ fn name(word: tree::Word<'_>) -> &str {
     word.text.split(['=', ';']).next().unwrap_or_default()
 }
 
-/// Whether a command follows the keyword.
+/// Returns whether a command follows the keyword.
 pub(super) fn is_command(keyword: &str) -> bool {
     keyword.contains("notify") || ["script", "startup_script", "shutdown_script"].contains(&keyword)
 }

@@ -67,7 +67,7 @@ impl Rank {
     }
 }
 
-/// Whether a state was meant to be `MASTER`. keepalived knows only two states.
+/// Returns whether a state was meant to be `MASTER`. keepalived knows only two states.
 fn is_master(line: &Line, remarks: &mut Remarks) -> bool {
     let Some(word) = line.value(remarks) else { return false };
     if word == "MASTER" || word == "BACKUP" {

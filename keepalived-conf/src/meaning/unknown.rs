@@ -54,7 +54,7 @@ pub(super) fn tell(block: &str, line: &Statement, meant: Option<&Keyword>, remar
     remarks.add(kind, text, &line.at);
 }
 
-/// Whether what follows the word can belong to this keyword.
+/// Returns whether what follows the word can belong to this keyword.
 pub(super) fn fits(keyword: &Keyword, line: &Statement) -> bool {
     let has_block = line.block.is_some();
     let has_form = match keyword.form {

@@ -135,7 +135,7 @@ impl<'f> Builder<'f> {
         }
     }
 
-    /// Whether a `}` is too many and the outermost block goes on after it.
+    /// Returns whether a `}` is too many and the outermost block goes on after it.
     fn is_too_early(&self, following: Option<&Piece>) -> bool {
         let [Level { inside: Inside::Keywords(block), .. }] = &*self.open else { return false };
         let Some(Piece::Statement(next)) = following else { return false };

@@ -175,7 +175,7 @@ fn or_here(path: &Path) -> &Path {
     if path.as_os_str().is_empty() { Path::new(".") } else { path }
 }
 
-/// Whether a pattern with a wildcard finds nothing, because its directory has no such file.
+/// Returns whether a pattern with a wildcard finds nothing, because its directory has no such file.
 fn is_empty_directory(files: &dyn Files, from: &Path, pattern: &str) -> bool {
     let (directory, name) = match pattern.rsplit_once('/') {
         Some((directory, name)) => (from.join(format!("{directory}/")), name),

@@ -27,7 +27,7 @@ pub(super) fn add_openings(pieces: Vec<Piece>, findings: &mut Findings) -> Vec<P
     repaired
 }
 
-/// Whether a block was meant to begin between these lines.
+/// Returns whether a block was meant to begin between these lines.
 fn lacks_brace(head: &Statement, next: &Statement) -> bool {
     let is_next_in = |block| find(block, next.keyword()).is_some();
     if let Some(Form::Block(block)) = form_of(ROOT, head) {
@@ -72,7 +72,7 @@ impl Balance {
     }
 }
 
-/// Whether a block begins here that can only stand outside of all others.
+/// Returns whether a block begins here that can only stand outside of all others.
 pub(super) fn begins_part(pieces: &[Piece]) -> bool {
     let [Piece::Statement(head), Piece::Open(_), ..] = pieces else { return false };
     let has_name = head.words.len() > 1;

@@ -63,7 +63,7 @@ pub(super) fn hide_in(statements: &mut [Statement]) {
     }
 }
 
-/// Whether a word is followed by a password. `before` is the line up to this word.
+/// Returns whether a word is followed by a password. `before` is the line up to this word.
 fn means_password(before: &str, word: &str) -> bool {
     let is_word = before.is_empty() || before.ends_with([' ', '{', '}', '"', '\'']);
     let is_keyword = before.trim_end().is_empty() || before.trim_end().ends_with(['{', '}']);
@@ -79,7 +79,7 @@ fn length_of_keyword(word: &str) -> Option<usize> {
     is_glued.then_some(keyword.len())
 }
 
-/// Whether a word is `auth_pass`, or was meant to be.
+/// Returns whether a word is `auth_pass`, or was meant to be.
 fn is_auth_pass(word: &str) -> bool {
     let lower = word.to_lowercase();
     match find(AUTHENTICATION, word).or_else(|| nearest_in(AUTHENTICATION, word)) {
@@ -88,7 +88,7 @@ fn is_auth_pass(word: &str) -> bool {
     }
 }
 
-/// Whether a keyword is `password` as in `SSL`, or was meant to be.
+/// Returns whether a keyword is `password` as in `SSL`, or was meant to be.
 fn is_password(word: &str) -> bool {
     const OTHERS: [&str; 5] = ["pass", "passwd", "passphrase", "pwd", "secret"];
     nearest(word, ["password"].into_iter()).is_some()
@@ -124,7 +124,7 @@ fn length_of_word(text: &str) -> usize {
     end - closing.min(count('}').saturating_sub(count('{')))
 }
 
-/// Whether the lines of this block can be passwords.
+/// Returns whether the lines of this block can be passwords.
 fn has_passwords(keyword: &str) -> bool {
     keyword.to_lowercase().starts_with("auth")
         || nearest(keyword, ["authentication"].into_iter()).is_some()

@@ -47,7 +47,7 @@ fn file(name: &str, keyword: &Keyword, lines: &str) -> String {
     format!("{}{second}", blocks.concat())
 }
 
-/// Whether a line with this keyword changes the model.
+/// Returns whether a line with this keyword changes the model.
 fn is_read(block: &str, keyword: &Keyword) -> bool {
     let special = SPECIAL.iter().find(|(name, ..)| *name == keyword.name);
     let is_list = keyword.form == Form::List;

@@ -180,7 +180,7 @@ pub enum Seen {
     Down,
     /// It runs but does not answer.
     Silent,
-    /// Its status.
+    /// It answers with this status.
     Up(Box<Status>),
 }
 

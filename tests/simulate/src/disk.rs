@@ -116,8 +116,8 @@ impl World {
         true
     }
 
-    /// Whether the cluster can do without all hosts but these. `record`: the life of the record in a store,
-    /// if that stays too.
+    /// Returns whether the cluster can do without all hosts but these. `record`: the life of the
+    /// record in a store, if that stays too.
     pub(crate) fn go_on(&self, hosts: &[HostId], record: Option<Incarnation>) -> bool {
         // A node ignores an incarnation that it does not know, so the two make no quorum.
         let strangers = |a: &HostId| hosts.iter().any(|b| !self.has_bound(*a, *b));
@@ -129,8 +129,8 @@ impl World {
         !hosts.iter().any(strangers) && self.possible_states().iter().all(suffice)
     }
 
-    /// Whether these hosts and the record are a quorum of the members of `state`, and one of them could be
-    /// boss.
+    /// Returns whether these hosts and the record are a quorum of the members of `state`, and one
+    /// of them could be boss.
     pub(crate) fn suffice(
         &self,
         hosts: &[HostId],
@@ -165,12 +165,12 @@ impl World {
         known.filter(|state| state.version >= committed).cloned().collect()
     }
 
-    /// Whether the state on this host's disk binds its own incarnation.
+    /// Returns whether the state on this host's disk binds its own incarnation.
     pub(crate) fn is_intact(&self, host: HostId) -> bool {
         !self.cluster.hosts[host].own.torn && self.has_bound(host, host)
     }
 
-    /// Whether the state on the disk of `host` binds the current incarnation of `other`.
+    /// Returns whether the state on the disk of `host` binds the current incarnation of `other`.
     fn has_bound(&self, host: HostId, other: HostId) -> bool {
         let other = &self.cluster.hosts[other];
         let member = self.cluster.hosts[host].disk.state.members.find(&other.name);

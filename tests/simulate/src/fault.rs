@@ -130,12 +130,12 @@ const OF_MEMBERS: [Fault; 3] = [Fault::Member, Fault::Kind, Fault::Readmit];
 /// The kinds that hit a record in a store (N1 to N10).
 const OF_STORE: [Fault; 5] =
     [Fault::StoreSlow, Fault::StoreLate, Fault::StoreLost, Fault::StoreAway, Fault::StoreDeleted];
-/// Whether the members can change in the world of this seed.
+/// Returns whether the members can change in the world of this seed.
 fn members_change(seed: u64) -> bool {
     seed % 7 == 4
 }
 
-/// Whether checks can fail in the world of this seed.
+/// Returns whether checks can fail in the world of this seed.
 fn checks_fail(seed: u64) -> bool {
     seed % 9 == 2
 }

@@ -76,7 +76,7 @@ pub trait Environment: Sized {
     }
     /// The time of a write is over.
     fn end_write(&mut self, host: HostId) -> Synced;
-    /// Whether a write that was under way when its elector ended is on disk.
+    /// Returns whether a write that was under way when its elector ended is on disk.
     fn lands_after_the_end(&mut self) -> bool {
         false
     }

@@ -100,7 +100,7 @@ impl<'s> Job<'s> {
         self.instances().flat_map(|instance| &instance.addresses)
     }
 
-    /// Whether virtual addresses belong to the job, also if they are still to be filled in.
+    /// Returns whether virtual addresses belong to the job, also if they are still to be filled in.
     pub(super) fn has_addresses(&self) -> bool {
         self.instances().any(|it| !it.addresses.is_empty() || !it.placeholders.is_empty())
     }

@@ -37,7 +37,7 @@ pub async fn serve(
 ) -> io::Result<()> {
     let listener = tokio::net::TcpListener::from_std(listener)?;
     let is_local = listener.local_addr()?.ip().is_loopback() && !tls;
-    // Changes only at a reload, so that this thread sleeps while nobody asks.
+    // Changes only at a reload, so that this thread sleeps while no client asks.
     let mut life = sources.tls.clone();
     let mut server = Server {
         https: tls.then(|| Https::new(sources.tls.clone())),

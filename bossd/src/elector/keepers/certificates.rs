@@ -1,4 +1,4 @@
-//! Tells the other members about this node's certificate: when it ends, who has signed it, and
+//! Tells the other members about this node's certificate: when it ends, its authority, and
 //! whether this node can sign others. This happens at each connection, and after each change. The
 //! handshake shows the certificate too, but connections outlive a renewal, and the other members
 //! would continue to warn about the old certificate.

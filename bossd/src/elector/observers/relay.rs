@@ -42,7 +42,7 @@ const BETWEEN_HANDSHAKES: Duration = Duration::from_millis(5);
 const BACKLOG: i32 = 1_024;
 /// How long an observer may take for its introduction, and to read what it is sent.
 const PATIENCE: Duration = Duration::from_secs(15);
-/// After a change of the authorities, each observer has to prove again within this time who it is.
+/// After a change of the authorities, each observer has to prove its identity again within this time.
 const RENEWS_WITHIN: Span = Span::from_secs(60);
 /// The pause after the system has refused a connection.
 const PAUSE: Duration = Duration::from_millis(100);

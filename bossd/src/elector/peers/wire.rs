@@ -46,7 +46,7 @@ pub mod kind {
     pub const PREVIEW: u16 = 34;
     /// The leader's answer to a preview.
     pub const PREVIEWED: u16 = 35;
-    /// Until when the sender's certificate is valid, and who has signed it.
+    /// Until when the sender's certificate is valid, and which authority has signed it.
     pub const CERTIFICATE: u16 = 36;
     /// The health of the sender.
     pub const HEALTH: u16 = 37;

@@ -70,7 +70,7 @@ impl NetworkThread {
                 continue;
             }
             for news in self.holder.news(now) {
-                // Nobody listens any more when bossd ends.
+                // The receiver is gone when bossd ends.
                 let _ = self.shared.news.send(news);
             }
             self.wait(self.holder.wake(now));

@@ -76,7 +76,7 @@ fn another_host_that_has_a_virtual_address_is_named() {
     let second = service.boss_after(&first);
     conflicts(&mut service, &second, SHARED6.into(), &mac);
     service.logged(second.index, &mac);
-    // The boss is certain that it may act, and has the addresses all the same.
+    // The boss is certain that it may act, and still has the addresses.
     let found = service.lan().host(second.index).addresses().expect("our own host");
     assert!(found.contains(&SHARED.into()) && found.contains(&SHARED6.into()), "{found:?}");
     assert!(!service.neighbours().doubles().is_empty(), "the neighbours see two as well");

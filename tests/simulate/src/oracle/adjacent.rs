@@ -64,7 +64,7 @@ fn require_common(old: &[Vote], new: &[Vote], version: Version) -> Verdict {
     Err(format!("9.14: quorums of {old:?} and of {new:?} (version {version}) may be apart"))
 }
 
-/// Whether every majority of one set shares a vote with every majority of the other.
+/// Returns whether every majority of one set shares a vote with every majority of the other.
 fn intersect(old: &[Vote], new: &[Vote]) -> bool {
     let both = in_both(old, new);
     let quorum = |votes: &[Vote]| votes.len() / 2 + 1;

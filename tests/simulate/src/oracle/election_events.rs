@@ -352,7 +352,7 @@ fn is_follower(host: &Host, now: Instant) -> bool {
     host.snapshot(now).is_some_and(|snapshot| snapshot.standing == Standing::Follower)
 }
 
-/// Whether the node has adopted the state in this message, and is a member there.
+/// Returns whether the node has adopted the state in this message, and is a member there.
 fn has_adopted(me: &NodeId, node: &Node, envelope: &Envelope) -> bool {
     let Message::Publish { state } = &envelope.message else { return false };
     Arc::ptr_eq(state, node.state()) && state.members.find(me).is_some()

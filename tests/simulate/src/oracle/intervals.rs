@@ -57,13 +57,13 @@ impl Intervals {
         self.live[host].as_ref()
     }
 
-    /// Whether the protocol currently promises nothing for this host.
+    /// Returns whether the protocol currently promises nothing for this host.
     pub(super) fn is_excused(&self, now: Instant, host: HostId) -> bool {
         let given_up = self.live[host].as_ref().is_some_and(|live| live.given_up);
         given_up || self.is_asleep_or_dazed(now, host)
     }
 
-    /// Whether the host cannot know the time because it sleeps or has just slept.
+    /// Returns whether the host cannot know the time because it sleeps or has just slept.
     pub(super) fn is_asleep_or_dazed(&self, now: Instant, host: HostId) -> bool {
         self.asleep[host] || now < self.excused_until[host]
     }

@@ -98,7 +98,7 @@ impl Leases {
         self.0[host] = None;
     }
 
-    /// Whether `host` has a live lease by its own clocks.
+    /// Returns whether `host` has a live lease by its own clocks.
     pub(super) fn is_live(&self, host: HostId, here: Moment) -> bool {
         self.0[host].as_ref().is_some_and(|lease| lease.is_live(here))
     }

@@ -48,7 +48,8 @@ pub struct Merged {
     sources: BTreeMap<String, Source>,
     /// The member whose view of the others counts.
     viewer: Option<String>,
-    /// The loss of the last one, if no other has told yet who is there, and when the driver must know it.
+    /// The loss of the last one, if no other has reported the connected members yet, and when the
+    /// driver must know it.
     late: Option<(Moment, PeerEvent)>,
     /// The number of news about the leader.
     news: u64,
@@ -147,7 +148,8 @@ impl Merged {
         vec![view, lost]
     }
 
-    /// Returns the loss of the last member if no other one has told in time who is there.
+    /// Returns the loss of the last member if no other one has reported the connected members in
+    /// time.
     pub fn overdue(&mut self, now: Moment) -> Option<PeerEvent> {
         self.late.take_if(|(until, _)| until.over_when_either(now)).map(|(_, lost)| lost)
     }
