@@ -99,6 +99,7 @@ impl Proxy {
 
     /// N5: the record is what this proxy has written.
     fn has_landed(&mut self, purpose: Purpose, sent: Moment) {
+        self.outdated_at = self.outdated_at.filter(|at| sent.boot < at.boot);
         let Found::Record(known) = &self.found else { return };
         let (life, version) = (known.record.incarnation, known.record.state.version);
         let span = known.record.promise.as_ref().map_or(Span::ZERO, |promise| promise.span);

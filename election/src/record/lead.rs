@@ -118,7 +118,7 @@ impl Proxy {
             let life = record.incarnation;
             let knows_itself = record.state.knows(&self.store, life)
                 || !node.durable.state.knows(&self.store, life);
-            let is_old = since.plus(HOURLY).over_when_both(now);
+            let is_old = since.plus(HOURLY).over_when_both(now) || self.outdated_at.is_some();
             if is_covered || record.promise.is_some() || !knows_itself || is_old {
                 let next = Record { promise: None, ..led(node, leader.term, record) };
                 self.write(now, node, Purpose::Release, next);

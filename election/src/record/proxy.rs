@@ -62,6 +62,8 @@ pub struct Proxy {
     pub(super) is_quiet: bool,
     /// N8: no lease rests on an answer of the record after this.
     pub(super) rests_until: Moment,
+    /// N7: since when the signature of the record may be outdated.
+    pub(super) outdated_at: Option<Moment>,
     /// N9: a life of the record that this leader has begun.
     pub(super) begun: Option<Incarnation>,
     /// N10: a life of the record that has no vote until a leader above this term has written it.
@@ -171,6 +173,7 @@ impl Proxy {
             others_since: None,
             is_quiet: false,
             rests_until: Moment::default(),
+            outdated_at: None,
             begun: None,
             broken: None,
             seen: None,
@@ -187,6 +190,12 @@ impl Proxy {
     /// The member that this proxy answers for.
     pub fn store(&self) -> &NodeId {
         &self.store
+    }
+
+    /// N7: has the record written once more when this server leads, because it may have another
+    /// certificate now. The old signature ends with the old authority, and the vote of the record too.
+    pub fn sign_again(&mut self, now: Moment) {
+        self.outdated_at = Some(now);
     }
 
     /// Takes the node's messages to the store out of its effects.

@@ -194,6 +194,20 @@ fn a_write_whose_answer_was_lost_is_found_by_its_nonce() {
 }
 
 #[test]
+fn only_a_write_that_left_after_a_new_certificate_renews_the_signature() {
+    let mut alpha = Server::leading();
+    alpha.way = Way::LosesAnswers;
+    alpha.pass_until_written();
+    let sent = alpha.now;
+    alpha.proxy.sign_again(sent.plus(Span::from_nanos(1)));
+    alpha.way = Way::Open;
+    alpha.pass_until(|it| it.proxy.cover.is_some_and(|cover| cover.sent == sent));
+    assert!(alpha.proxy.outdated_at.is_some());
+    alpha.pass_until_written();
+    assert!(alpha.proxy.outdated_at.is_none());
+}
+
+#[test]
 fn no_earlier_write_counts_after_the_release_has_left() {
     let mut alpha = Server::leading();
     alpha.way = Way::LosesAnswers;

@@ -116,6 +116,9 @@ impl StoreMember {
         }
         if let Some(seat) = &mut self.seat {
             seat.fitness.files_changed();
+            if let Some(proxy) = &mut seat.proxy {
+                proxy.sign_again(clock::now());
+            }
             let text = text(seat.member().1);
             self.open(text);
         }

@@ -2,13 +2,17 @@
 //! between them can be cut while both reach the store.
 
 use std::fs::{self, Permissions};
+use std::io;
 use std::os::unix::fs::PermissionsExt;
+use std::path::Path;
 
+use bossctl::ca;
 use bossctl::playground::cluster::Plan;
 use control::model::{Member, Standing, Status};
 use harness::store::{Mood, StoreServer, TIE, is_free, with_record};
 use harness::{Acting, Bed, agreed, until};
 
+use crate::reload::reload;
 use crate::steps::{all_say, nobody_acts, renewals, stop_all};
 
 /// In the credentials, and nowhere else.
@@ -204,4 +208,33 @@ fn a_boss_that_needs_a_restored_record_demotes() {
     bed.start_node(other).expect("started");
     let after = bed.boss_after(&boss);
     bed.judge(Some(&after));
+}
+
+#[test]
+fn the_other_server_takes_over_just_after_the_authority_was_replaced() {
+    let (store, mut bed, boss) = start();
+    let (old, new) = (bed.dir().join("ca"), bed.dir().join("new-ca"));
+    ca::init(&new, "test", &mut io::sink()).expect("made");
+    let pem = |dir: &Path| fs::read_to_string(dir.join("ca.crt")).expect("made");
+    let step = |change: &dyn Fn(&str, &Path)| {
+        for index in 0..bed.size() {
+            let (node, before) = (bed.node(index), store.count("PUT web"));
+            change(&node.name, &node.dir.join("tls"));
+            assert!(reload(&bed, index).taken);
+            if index == boss.index {
+                until("a new signature", || (store.count("PUT web") > before).then_some(()));
+            }
+        }
+    };
+    step(&|_, tls| fs::write(tls.join("ca.crt"), pem(&old) + &pem(&new)).expect("ours"));
+    step(&|node, tls| {
+        let request = ca::Issue { node, dir: &new, to: Some(tls), addresses: &[] };
+        ca::renew(&request, ca::RenewKey::Keep, &mut io::sink()).expect("renewed");
+    });
+    step(&|_, tls| fs::write(tls.join("ca.crt"), pem(&new)).expect("ours"));
+    assert_eq!(ready(&mut bed), boss);
+
+    bed.host_dies(boss.index);
+    let next = bed.boss_after(&boss);
+    bed.judge(Some(&next));
 }
