@@ -53,6 +53,9 @@ pub struct NoRecord {
 struct RecordDoc {
     cluster: String,
     cluster_id: Id,
+    /// The ids that later authorities have given the cluster. A new server knows only the last one.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    other_ids: Vec<Id>,
     place: String,
     incarnation: Id,
     count: u64,
@@ -70,6 +73,8 @@ struct RecordDoc {
 struct OwnerDoc {
     cluster: String,
     cluster_id: Id,
+    #[serde(default)]
+    other_ids: Vec<Id>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -112,6 +117,7 @@ impl RecordText {
         RecordDoc {
             cluster: self.cluster.clone(),
             cluster_id: Id(cluster.0),
+            other_ids: self.ids.iter().skip(1).map(|id| Id(id.0)).collect(),
             place: self.place.clone(),
             incarnation: Id(incarnation.0),
             count: *count,
@@ -145,7 +151,8 @@ impl RecordText {
         let body = body.strip_suffix('\n').ok_or_else(|| damaged("it is incomplete"))?;
         let owner: OwnerDoc =
             serde_json::from_str(body).map_err(|error| damaged(&error.to_string()))?;
-        if !self.ids.contains(&ClusterId(owner.cluster_id.0)) {
+        let is_known = |id: &Id| self.ids.contains(&ClusterId(id.0));
+        if !is_known(&owner.cluster_id) && !owner.other_ids.iter().any(is_known) {
             return Err(NoRecord {
                 is_foreign: true,
                 why: format!(
@@ -205,6 +212,7 @@ impl RecordText {
         let RecordDoc {
             cluster: _,
             cluster_id,
+            other_ids: _,
             place: _,
             incarnation,
             count,

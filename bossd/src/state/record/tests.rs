@@ -63,6 +63,18 @@ fn a_record_comes_back_also_when_the_certificate_of_its_writer_has_ended() {
 }
 
 #[test]
+fn a_new_server_knows_the_record_by_the_id_of_the_last_authority() {
+    let (authority, record) = (Authority::new(), record());
+    let with_ids = |node: &str, ids| RecordText { ids, ..text(authority.issue("web", node)) };
+    let alpha = with_ids("alpha", vec![ClusterId(7), ClusterId(8)]);
+    let stranger = with_ids("beta", vec![ClusterId(9)]);
+    assert!(refused(&alpha, &stranger, &record).is_foreign);
+    let bytes = alpha.render(&record).expect("it can sign");
+    let found = with_ids("beta", vec![ClusterId(8)]).parse(&bytes, &record.state);
+    assert_eq!(found, Ok(Record { cluster: ClusterId(8), ..record }));
+}
+
+#[test]
 fn only_the_record_of_another_cluster_or_a_later_version_must_not_be_replaced() {
     let authority = Authority::new();
     let beta = text(authority.issue("web", "beta"));
