@@ -195,16 +195,27 @@ fn a_deleted_record_gets_a_new_life_by_itself() {
 
 #[test]
 fn a_boss_that_needs_a_restored_record_demotes() {
+    demotes_after(|store| store.restore(1));
+}
+
+#[test]
+fn a_boss_that_needs_a_forgetful_store_demotes() {
+    demotes_after(|store| store.set(Mood::Forgets));
+}
+
+/// Lets the store break its word while the boss acts alone.
+fn demotes_after(fault: impl FnOnce(&StoreServer)) {
     let (store, mut bed, boss) = start();
     let other = 1 - boss.index;
     bed.host_dies(other);
     promises(&store, 2);
-    store.restore(1);
+    fault(&store);
     nobody_acts(&mut bed);
     bed.judge(None);
     all_say(&mut bed, "the reason", |status| {
         tie(status).and_then(|tie| tie.store.as_ref()).is_some_and(|store| store.broke_its_word)
     });
+    store.set(Mood::Good);
     bed.start_node(other).expect("started");
     let after = bed.boss_after(&boss);
     bed.judge(Some(&after));
