@@ -3,7 +3,7 @@
 //! their voter dies. They speak the real protocol, but run no hooks. All of them share one thread of this
 //! process, and everything is on loopback.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -39,10 +39,11 @@ const CPU: &str = "CPU of the thread, %";
 const ATTACHED: &str = "all attached, ms";
 const MOVED: &str = "all moved, ms";
 const KNOWN: &str = "all know a new boss, ms";
+const GAP_BEFORE: &str = "longest loop gap before they came, ms";
 const GAP: &str = "longest loop gap, ms";
 pub const FAILOVERS: &str = "unwanted failovers";
 /// The figures, in the order of the table.
-pub const COLUMNS: [&str; 7] = [MEMORY, CPU, ATTACHED, MOVED, KNOWN, GAP, FAILOVERS];
+pub const COLUMNS: [&str; 8] = [MEMORY, CPU, ATTACHED, MOVED, KNOWN, GAP_BEFORE, GAP, FAILOVERS];
 /// What each of them must stay below. Zero allows none.
 pub const LIMITS: [(&str, f64); 4] =
     [(MEMORY, 20.0), (KNOWN, 1_000.0), (GAP, 10.0), (FAILOVERS, 0.0)];
@@ -66,11 +67,23 @@ pub fn run(settings: &Settings, part: &mut Part) -> anyhow::Result<()> {
     setrlimit(Resource::RLIMIT_NOFILE, most, most)?;
     let mut bed = Bed::prepare_at(&harness::plan(&["alpha", "beta", "gamma"]), &places(VOTERS));
     attach(&bed);
+    // The default of an installed bossd. Otherwise the gaps are those of the observers in this process.
+    for index in 0..VOTERS {
+        let file = bed.node(index).dir.join("node.toml");
+        let text = fs::read_to_string(&file)?;
+        fs::write(&file, text.replace("realtime = \"off\"", "realtime = \"auto\""))?;
+    }
     bed.start_all()?;
     let mut boss = bed.boss();
-    let configured = "three voters with `profile = \"lan\"` and `attach = true`, on loopback";
-    part.enter(NAME.to_owned(), configured.to_owned());
+    let log = fs::read_to_string(bed.node(0).log())?;
+    let realtime = if log.contains("runs with realtime priority") { "with" } else { "without" };
+    let configured = format!(
+        "three voters with `profile = \"lan\"` and `attach = true`, on loopback, {realtime} \
+         realtime priority"
+    );
+    part.enter(NAME.to_owned(), configured);
     pass(SETTLES);
+    add_gaps(&mut bed, part, GAP_BEFORE);
 
     let electors = (0..VOTERS).map(|index| bed.node(index).elector());
     let electors: Vec<Pid> = electors.collect::<Option<_>>().context("a voter does not answer")?;
@@ -78,8 +91,9 @@ pub fn run(settings: &Settings, part: &mut Part) -> anyhow::Result<()> {
     let observers = Observers::prepare(&bed)?;
     let from_ns = boot_ns();
     let crowd = observers.start()?;
-    all_attached(&mut bed, None);
+    crowd.all_attached(None);
     part.add(NAME, ATTACHED, milliseconds(from_ns, boot_ns()));
+    all_counted(&mut bed, None);
     pass(SETTLES);
 
     let spent = |pid: &Pid| thread_ns(*pid, THREAD);
@@ -93,24 +107,28 @@ pub fn run(settings: &Settings, part: &mut Part) -> anyhow::Result<()> {
     part.add(NAME, MEMORY, grown_kb as f64 / f64::from(CONNECTIONS));
 
     for _ in 0..settings.runs {
-        another_voter_dies(&mut bed, &boss, part);
+        another_voter_dies(&mut bed, &boss, &crowd, part);
         boss = the_boss_dies(&mut bed, &crowd, part);
     }
     bed.judge(Some(&boss));
     Ok(())
 }
 
-/// Two thirds of the observers lose a voter. The election must not notice that they connect again.
-fn another_voter_dies(bed: &mut Bed, boss: &Acting, part: &mut Part) {
-    let lost = (boss.index + 1) % VOTERS;
+/// The observers lose a voter: two thirds of them at first, and later all. The election must not
+/// notice that they connect again.
+fn another_voter_dies(bed: &mut Bed, boss: &Acting, crowd: &Crowd, part: &mut Part) {
+    // One that was restarted has no observers for a minute or two.
+    let others = (0..VOTERS).filter(|index| *index != boss.index);
+    let lost = others.max_by_key(|index| crowd.at(&bed.node(*index).name)).expect("there are two");
     let (from_ns, name) = (boot_ns(), bed.node(lost).name.clone());
     bed.host_dies(lost);
-    all_attached(bed, Some(&name));
+    crowd.all_attached(Some(&name));
     part.add(NAME, MOVED, milliseconds(from_ns, boot_ns()));
+    all_counted(bed, Some(&name));
     pass(SETTLES);
     let still = bed.boss();
     part.add(NAME, FAILOVERS, if still == *boss { 0.0 } else { 1.0 });
-    add_gaps(bed, part);
+    add_gaps(bed, part, GAP);
     bed.start_node(lost).unwrap_or_else(|error| panic!("{error}"));
     all_vote(bed);
 }
@@ -126,17 +144,20 @@ fn the_boss_dies(bed: &mut Bed, crowd: &Crowd, part: &mut Part) -> Acting {
         (is_it && line.event == "promote" && line.edge == Edge::End).then_some(line.at_ns)
     });
     part.add(NAME, KNOWN, milliseconds(acts_ns.expect("it was promoted"), last_ns));
-    all_attached(bed, Some(&before.name));
-    add_gaps(bed, part);
+    crowd.all_attached(Some(&before.name));
+    all_counted(bed, Some(&before.name));
+    let still = bed.boss();
+    part.add(NAME, FAILOVERS, if still == next { 0.0 } else { 1.0 });
+    add_gaps(bed, part, GAP);
     bed.start_node(before.index).unwrap_or_else(|error| panic!("{error}"));
     all_vote(bed);
-    next
+    still
 }
 
 /// Adds the longest time between two turns of the election since the start of each voter.
-fn add_gaps(bed: &mut Bed, part: &mut Part) {
+fn add_gaps(bed: &mut Bed, part: &mut Part, what: &str) {
     for status in bed.statuses().into_iter().flatten() {
-        part.add(NAME, GAP, status.max_loop_gap_us as f64 / 1_000.0);
+        part.add(NAME, what, status.max_loop_gap_us as f64 / 1_000.0);
     }
 }
 
@@ -149,8 +170,8 @@ fn all_vote(bed: &mut Bed) {
 }
 
 /// Waits until the running voters count all observers, and none of them at the one that is away.
-fn all_attached(bed: &mut Bed, away: Option<&str>) {
-    bed.until("all observers are attached", |seen| {
+fn all_counted(bed: &mut Bed, away: Option<&str>) {
+    bed.until("all observers are counted", |seen| {
         let counts = |seen: &Seen| {
             let Some(status) = seen.status() else { return matches!(seen, Seen::Down) };
             let observers = &status.observers;
@@ -171,9 +192,13 @@ struct Observers {
 /// When each observer got to know a boss, on the boot clock, by the epoch of the boss.
 type Known = Arc<Mutex<BTreeMap<u64, Vec<u64>>>>;
 
+/// The numbers of the observers that are attached to each voter.
+type Links = Arc<Mutex<BTreeMap<String, BTreeSet<usize>>>>;
+
 /// The observers. They end with this.
 struct Crowd {
     known: Known,
+    links: Links,
     _end: watch::Sender<Option<Arc<Picture>>>,
 }
 
@@ -199,7 +224,7 @@ impl Observers {
     /// Starts the observers on a thread.
     fn start(self) -> anyhow::Result<Crowd> {
         let (end, composed) = watch::channel(None);
-        let known = Known::default();
+        let (known, links) = (Known::default(), Links::default());
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let mut followers = Vec::new();
         for (number, (name, material)) in self.materials.into_iter().enumerate() {
@@ -221,7 +246,8 @@ impl Observers {
             let state = Arc::new(parse(&sources, &name)?.cluster.state);
             let look_ups = LookUps::new(|_, _| false);
             let beginning = Beginning { state, look_ups, events };
-            followers.push((own, beginning, listen(heard, cluster, Arc::clone(&known))));
+            let listener = listen(heard, number, cluster, Arc::clone(&known), Arc::clone(&links));
+            followers.push((own, beginning, listener));
         }
         thread::spawn(move || {
             runtime.block_on(async {
@@ -236,11 +262,27 @@ impl Observers {
                 }
             });
         });
-        Ok(Crowd { known, _end: end })
+        Ok(Crowd { known, links, _end: end })
     }
 }
 
 impl Crowd {
+    /// Returns the number of observers that are attached to this voter.
+    fn at(&self, voter: &str) -> usize {
+        lock(&self.links).get(voter).map_or(0, BTreeSet::len)
+    }
+
+    /// Waits until each observer has two voters, and none has the one that is away. The voters cannot
+    /// tell this: they count an observer only at its first one.
+    fn all_attached(&self, away: Option<&str>) {
+        until("all observers have two voters", || {
+            let links = lock(&self.links);
+            let others = links.iter().filter(|(voter, _)| Some(voter.as_str()) != away);
+            let count: usize = others.map(|(_, observers)| observers.len()).sum();
+            (count >= CONNECTIONS as usize).then_some(())
+        });
+    }
+
     /// Returns when the last observer got to know the boss of this epoch.
     fn all_know(&self, epoch: u64) -> Option<u64> {
         let known = lock(&self.known);
@@ -249,10 +291,21 @@ impl Crowd {
     }
 }
 
-/// Notes when an observer gets to know a boss.
-async fn listen(mut events: mpsc::Receiver<PeerEvent>, cluster: ClusterId, known: Known) {
+/// Notes to which voters an observer is attached, and when it gets to know a boss.
+async fn listen(
+    mut events: mpsc::Receiver<PeerEvent>,
+    number: usize,
+    cluster: ClusterId,
+    known: Known,
+    links: Links,
+) {
     let mut last = 0;
     while let Some(event) = events.recv().await {
+        if let PeerEvent::Connected { peer, .. } = &event {
+            lock(&links).entry(peer.clone()).or_default().insert(number);
+        } else if let PeerEvent::Lost { peer, .. } = &event {
+            lock(&links).entry(peer.clone()).or_default().remove(&number);
+        }
         let Some(epoch) = acting(event, cluster).filter(|epoch| *epoch > last) else { continue };
         last = epoch;
         lock(&known).entry(epoch).or_default().push(boot_ns());

@@ -176,7 +176,7 @@ fn of_observers(part: &Part) -> String {
          for the thread of a voter that serves them, while nothing happens. Milliseconds until all are \
          attached at the start, until all have moved when a voter dies that is not the boss, and from \
          the end of the next boss's action until all know it when the boss dies. The longest time \
-         between two turns of an election loop covers all of this.\n\n"
+         between two turns of an election loop covers all of this, and the start of each voter.\n\n"
             .to_owned();
     table(&mut text, part, &observers::COLUMNS, |part, name, what| match what {
         observers::FAILOVERS => spread(part, name, what, count),
