@@ -39,9 +39,9 @@ struct Tree {
 }
 
 impl HookGroups {
-    /// Finds and prepares the groups. Call it at the start, because it waits for the kernel and the
-    /// service manager. A clean-up does not wait for the service manager: it must demote in time,
-    /// and its hooks can do without groups.
+    /// Finds and prepares the groups. Call it at the start, because it waits for the kernel, and
+    /// under an older unit for the service manager. A clean-up does not wait for the service
+    /// manager: it must demote in time, and its hooks can do without groups.
     pub fn of_unit(is_clean_up: bool) -> Self {
         let read =
             |what: &str| fs::read_to_string(format!("/proc/self/{what}")).unwrap_or_default();
@@ -55,8 +55,8 @@ impl HookGroups {
         if !is_below && is_clean_up {
             return Self::default();
         }
-        if !is_below && !is_delegated(name) {
-            info!("hooks do not get their own control groups: {name} has no Delegate=yes");
+        if !is_below && let Err(why) = check_delegation(name) {
+            info!("hooks do not get their own control groups: {why}");
             return Self::default();
         }
         let usable = trees.into_iter().filter(|tree| match tree.make_room() {
@@ -225,21 +225,38 @@ impl<'a> Mount<'a> {
     }
 }
 
-/// Returns whether the service manager has delegated the unit's groups.
-fn is_delegated(unit: &str) -> bool {
+/// Returns an error unless the service manager is known to have delegated the unit's groups. The
+/// packaged unit says so itself, because systemd is often busy when bossd starts.
+fn check_delegation(unit: &str) -> Result<(), String> {
+    if std::env::var_os("BOSS_DELEGATE").is_some_and(|said| said == "yes") {
+        return Ok(());
+    }
+    match ask_for_delegation(unit) {
+        Some(true) => Ok(()),
+        Some(false) => Err(format!("{unit} has no Delegate=yes")),
+        None => Err(format!(
+            "systemd has not answered whether {unit} has Delegate=yes. If it has, add \
+             Environment=BOSS_DELEGATE=yes to it, and restart it"
+        )),
+    }
+}
+
+/// Returns whether the unit has `Delegate=yes`; `None` if the service manager does not say it in
+/// time.
+fn ask_for_delegation(unit: &str) -> Option<bool> {
     let mut ask = Command::new("systemctl");
     ask.args(["show", "--property=Delegate", "--", unit]);
     // Otherwise it could report its end to the service manager in bossd's name.
     ask.env_remove("NOTIFY_SOCKET");
     let ask = ask.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null());
-    let Ok(mut asked) = ask.spawn() else { return false };
+    let mut asked = ask.spawn().ok()?;
     let give_up = Instant::now() + PATIENCE;
     while matches!(asked.try_wait(), Ok(None)) && Instant::now() < give_up {
         std::thread::sleep(BETWEEN_LOOKS);
     }
     let _ = asked.kill();
     let said = asked.wait_with_output().map(|output| output.stdout).unwrap_or_default();
-    String::from_utf8_lossy(&said).trim() == "Delegate=yes"
+    String::from_utf8_lossy(&said).trim().strip_prefix("Delegate=").map(|value| value == "yes")
 }
 
 /// systemd puts its own processes for a delegated unit into this group.
@@ -291,6 +308,14 @@ mod tests {
         assert_eq!(found(instance)[0].1, "daemon");
         for other in ["0::/\n", "0::/user.slice/session-1.scope\n", "0::/x/bossd-x.service\n"] {
             assert_eq!(found(other), []);
+        }
+    }
+
+    #[test]
+    fn the_packaged_unit_says_that_it_is_delegated() {
+        let unit = include_str!("../../../../packaging/systemd/bossd.service");
+        for setting in ["Delegate=yes", "Environment=BOSS_DELEGATE=yes"] {
+            assert!(unit.lines().any(|line| line == setting), "{setting}");
         }
     }
 

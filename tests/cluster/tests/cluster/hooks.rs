@@ -93,13 +93,19 @@ impl Units {
 
     /// Prepares three nodes that run in these groups. `at` must live as long as they do.
     fn prepare(&self, at: &Path, plan: &Plan) -> Bed {
+        self.prepare_with(at, plan, "echo Delegate=yes", "")
+    }
+
+    /// The same with the script of systemctl, and the variables that the unit sets.
+    fn prepare_with(&self, at: &Path, plan: &Plan, answer: &str, variables: &str) -> Bed {
         let systemctl = at.join("systemctl");
-        fs::write(&systemctl, "#!/bin/sh\necho Delegate=yes\n").expect("ours");
+        fs::write(&systemctl, format!("#!/bin/sh\n{answer}\n")).expect("ours");
         chmod(&systemctl, 0o755);
         let held: Vec<_> = (0..3).map(|_| reserve(UdpSocket::bind).expect("a port")).collect();
         let places = held.iter().enumerate().map(|(node, socket)| {
             let script = format!(
-                "mkdir -p {unit} && echo $$ >{unit}/cgroup.procs && PATH={path}:$PATH exec \"$0\" \"$@\"",
+                "mkdir -p {unit} && echo $$ >{unit}/cgroup.procs && \
+                 {variables} PATH={path}:$PATH exec \"$0\" \"$@\"",
                 unit = self.of(node).display(),
                 path = at.display()
             );
@@ -157,6 +163,40 @@ fn each_hook_runs_in_a_control_group_of_its_own_and_what_it_leaves_running_stays
     bed.judge(Some(&next));
     for index in 0..3 {
         bed.node_mut(index).kill_host();
+    }
+}
+
+/// Reports its control groups.
+const GROUPS: &str = r#"#!/bin/sh
+cat /proc/self/cgroup >"$BOSS_RUN_DIRECTORY/../groups-$1"
+"#;
+
+#[test]
+fn hooks_get_control_groups_although_systemd_is_busy_if_the_unit_says_that_they_may() {
+    for (answer, variables, refusal) in [
+        ("exec sleep 9", "BOSS_DELEGATE=yes", None),
+        ("exec sleep 9", "", Some("systemd has not answered whether bossd.service has")),
+        ("echo Delegate=no", "BOSS_DELEGATE=no", Some("bossd.service has no Delegate=yes")),
+    ] {
+        let Some(units) = Units::new() else {
+            println!("SKIPPED hooks_get_control_groups: no control groups of version 2 for us");
+            return;
+        };
+        let at = tempfile::tempdir().expect("a directory");
+        let plan = with_script(three(), "50-job", GROUPS);
+        let mut bed = units.prepare_with(at.path(), &plan, answer, variables);
+        bed.start_all().expect("started");
+        let boss = bed.boss();
+        let groups = fs::read_to_string(bed.node(boss.index).dir.join("groups-promote"));
+        let groups = groups.expect("promoted");
+        assert_eq!(groups.contains("/50-job.hook"), refusal.is_none(), "{groups}");
+        if let Some(refusal) = refusal {
+            let line = bed.logged(boss.index, "hooks do not get their own control groups");
+            assert!(line.contains(refusal), "{line}");
+        }
+        for index in 0..3 {
+            bed.node_mut(index).kill_host();
+        }
     }
 }
 
