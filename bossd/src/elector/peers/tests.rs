@@ -332,6 +332,33 @@ async fn a_peer_that_does_not_read_costs_the_oldest_frames_and_no_memory() {
     while beta.received("alpha").await != b"newest" {}
 }
 
+#[tokio::test]
+async fn a_full_queue_keeps_the_first_and_the_last_report_of_each_kind() {
+    let cluster = Cluster::of(&["alpha", "beta"]);
+    let (alpha, mut beta) = pair(&cluster).await;
+    // The connection that both sides keep carries all frames in order.
+    let one = |node: &Node| node.peers.shared.endpoint.open_connections() == 1;
+    until(|| one(&alpha) && one(&beta)).await;
+    // Nothing is written before this task waits.
+    let mut wanted = Vec::new();
+    for kind in [kind::HEALTH, kind::PRESENCE, kind::CERTIFICATE, kind::SIGHTS] {
+        for number in 0..=QUEUE_FRAMES {
+            let body = format!("{kind}: {number}").into_bytes();
+            alpha.peers.send("beta", &Frame::new(kind, body.clone())).expect("short");
+            if number == 0 || number == QUEUE_FRAMES {
+                wanted.push(body);
+            }
+        }
+    }
+    for _ in 0..QUEUE_FRAMES {
+        alpha.peers.send("beta", &frame("vote")).expect("short");
+    }
+    wanted.resize(QUEUE_FRAMES, b"vote".to_vec());
+    for body in wanted {
+        assert_eq!(beta.received("alpha").await, body);
+    }
+}
+
 #[test]
 fn the_cluster_id_depends_on_authority_name_and_shadow_mode() {
     let (ours, other) = (Authority::new().pem(), Authority::new().pem());
