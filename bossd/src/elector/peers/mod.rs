@@ -204,15 +204,16 @@ impl Peers {
     }
 
     /// Queues a frame for a peer's stream without waiting. If the queue is full, its oldest frame
-    /// is dropped. If the peer is not connected, this frame is dropped. [`LinkStatus`] counts both.
-    /// A frame of a kind that the peer does not understand is not sent.
+    /// is dropped, but not a report that the peer still needs. If the peer is not connected, this
+    /// frame is dropped. [`LinkStatus`] counts both. A frame of a kind that the peer does not
+    /// understand is not sent.
     pub fn send(&self, to: &str, frame: &Frame) -> Result<(), FrameError> {
         let bytes = frame.to_stream()?;
         let needed = wire::needed_features(frame.kind);
         if let Some(peer) = self.shared.peer(to)
             && peer.state.has_features(needed)
         {
-            peer.state.push(bytes);
+            peer.state.push(frame.kind, bytes);
         }
         Ok(())
     }

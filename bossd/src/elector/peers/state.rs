@@ -15,6 +15,7 @@ use super::cutoff::CutOff;
 use super::elsewhere::Elsewhere;
 use super::lines::BETWEEN_LINES;
 use super::setback::{ENDED, MALFORMED, REFUSED, Setback};
+use super::wire::is_report;
 use super::{LinkStatus, PeerAddress};
 use crate::clock::now;
 use crate::elector::allowance::Allowance;
@@ -89,7 +90,8 @@ struct ConnectionState {
     cut_off: Option<CutOff>,
     /// The incarnation that the cluster knows.
     known: Option<u128>,
-    queue: VecDeque<Vec<u8>>,
+    /// Encoded frames, each with its kind.
+    queue: VecDeque<(u16, Vec<u8>)>,
     queued_bytes: usize,
     dropped: u64,
     resolved: Vec<SocketAddr>,
@@ -176,16 +178,17 @@ impl PeerState {
 
     /// Queues an encoded frame. If the peer is not connected, the frame is dropped, because it
     /// would be outdated when the peer returns.
-    pub(super) fn push(&self, bytes: Vec<u8>) {
+    pub(super) fn push(&self, kind: u16, bytes: Vec<u8>) {
         let mut state = self.lock();
         if state.in_use.is_none() {
             state.dropped += 1;
             return;
         }
         state.queued_bytes += bytes.len();
-        state.queue.push_back(bytes);
+        state.queue.push_back((kind, bytes));
         while state.queue.len() > QUEUE_FRAMES || state.queued_bytes > QUEUE_BYTES {
-            state.pop();
+            let at = state.to_drop();
+            state.take(at);
             state.dropped += 1;
         }
         drop(state);
@@ -204,7 +207,7 @@ impl PeerState {
     }
 
     pub(super) fn next_now(&self) -> Option<Vec<u8>> {
-        self.lock().pop()
+        self.lock().take(0)
     }
 
     pub(super) fn send_datagram(&self, bytes: Vec<u8>) {
@@ -390,8 +393,21 @@ impl ConnectionState {
         }
     }
 
-    fn pop(&mut self) -> Option<Vec<u8>> {
-        let bytes = self.queue.pop_front()?;
+    /// Returns the place of the oldest frame that a full queue can do without. Nothing repeats a
+    /// report, so two of each kind stay: the last one is valid, and the first one may have what is
+    /// told only at a connection. The newest frame always stays.
+    fn to_drop(&self) -> usize {
+        let queue = &self.queue;
+        let may_go = |&at: &usize| {
+            let kind = queue[at].0;
+            let is_same = |frame: &(u16, Vec<u8>)| frame.0 == kind;
+            !is_report(kind) || queue.range(..at).any(is_same) && queue.range(at + 1..).any(is_same)
+        };
+        (0..queue.len().saturating_sub(1)).find(may_go).unwrap_or(0)
+    }
+
+    fn take(&mut self, at: usize) -> Option<Vec<u8>> {
+        let (_, bytes) = self.queue.remove(at)?;
         self.queued_bytes -= bytes.len();
         Some(bytes)
     }

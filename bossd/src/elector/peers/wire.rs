@@ -80,6 +80,11 @@ pub(super) fn needed_features(kind: u16) -> u64 {
     }
 }
 
+/// Returns whether frames of this kind are sent only at a connection and after a change.
+pub(super) fn is_report(kind: u16) -> bool {
+    matches!(kind, kind::CERTIFICATE | kind::HEALTH | kind::SIGHTS | kind::PRESENCE)
+}
+
 /// A decoded frame.
 #[derive(Debug)]
 pub enum Received {
