@@ -125,6 +125,26 @@ fn an_urgent_demote_lets_services_end_in_order_without_waiting_for_systemd() {
     assert_eq!(machine.property("ledger.service", "ActiveState"), "inactive");
 }
 
+#[test]
+fn an_urgent_demote_ends_a_service_that_is_not_recorded_while_systemd_is_busy() {
+    let Some((tree, packages)) = possible() else { return };
+    let mut site = Site::configured_some(&tree, &packages, 1);
+    site.alone();
+    let machine = site.machine(0);
+    machine.done(HOST);
+    // A hook starts it, and no check has seen it yet.
+    machine.done("systemctl disable --quiet web.service srv-share.mount");
+    machine.done("systemctl start web.service");
+    until("the service runs", || holds(machine).then_some(()));
+    keep_busy(machine, "2.5");
+    let demoted = call(machine, "demote", "BOSS_URGENT=1 BOSS_DEADLINE_MS=2000");
+    assert!(!holds(machine), "{}", demoted.text);
+    assert!(machine.path("/run/busy").exists(), "it waited for systemd");
+    until("systemd has time again", || (!machine.path("/run/busy").exists()).then_some(()));
+    machine.done("systemctl daemon-reload");
+    assert!(!holds(machine), "it was started again");
+}
+
 /// Its promote and its demote wait as long as a file exists.
 const WAITS: &str = "#!/bin/sh
 case $1 in promote | demote) ;; *) exit 0 ;; esac
