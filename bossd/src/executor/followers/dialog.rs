@@ -160,7 +160,9 @@ impl Dialog {
 }
 
 /// Starts work on a thread, which is left behind if this process ends before it.
-fn on_thread<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Receiver<T> {
+pub(super) fn on_thread<T: Send + 'static>(
+    work: impl FnOnce() -> T + Send + 'static,
+) -> Receiver<T> {
     let (done, result) = mpsc::channel();
     // Without a thread, the channel is closed, and that is the result.
     let _ = thread::Builder::new().name("systemctl".to_owned()).spawn(move || {
@@ -170,7 +172,7 @@ fn on_thread<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Re
 }
 
 /// Returns the result of the work, if it has ended.
-fn result_of<T>(work: &Receiver<Result<T, String>>) -> Option<Result<T, String>> {
+pub(super) fn result_of<T>(work: &Receiver<Result<T, String>>) -> Option<Result<T, String>> {
     match work.try_recv() {
         Ok(result) => Some(result),
         Err(TryRecvError::Empty) => None,

@@ -7,7 +7,7 @@ mod urgent;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use super::links::may_be_followed;
+use super::links::{may_be_followed, parts_of};
 use super::mounts::Mounts;
 use super::processes::{Processes, UnitProcess, describe};
 use super::start::{start, start_again};
@@ -35,8 +35,16 @@ pub fn run(target: &str, event: &str) -> u8 {
             let remembered = record.map(|record| record.read()).unwrap_or_default();
             let followers = Followers::of(target, &remembered);
             let (processes, mounts) = (Processes::here(), Mounts::here());
-            let stop =
-                Stop { systemd, processes, mounts, target, followers, urgent, may_be_followed };
+            let stop = Stop {
+                systemd,
+                processes,
+                mounts,
+                target,
+                followers,
+                urgent,
+                may_be_followed,
+                parts_of,
+            };
             stop.carry_out(limit)
         }
         // Other events do not concern the units.
@@ -61,6 +69,8 @@ struct Stop<'s> {
     urgent: bool,
     /// Returns whether any unit may follow the target, without asking systemd.
     may_be_followed: fn(&str) -> bool,
+    /// Returns the units that are part of the target, without asking systemd.
+    parts_of: fn(&str) -> Vec<String>,
 }
 
 impl Stop<'_> {
@@ -76,11 +86,17 @@ impl Stop<'_> {
             return Ok(());
         }
         // An urgent demote stops the recorded units before it asks systemd. A promote records them
-        // before its first hook. Without them, only a unit that another hook has started can follow,
-        // and only systemd knows it.
+        // before its first hook. Without them, only a unit that another hook has started can follow.
+        // systemd knows it best. If systemd is busy, the files of the units have to do.
         if !self.urgent || self.followers.is_empty() {
             let until = if self.urgent { part(end, 3) } else { end };
-            let units = self.systemd.until(until).ask(&mut self.followers, &[])?;
+            let units = match self.systemd.until(until).ask(&mut self.followers, &[]) {
+                Ok(units) => units,
+                Err(why) if self.urgent => {
+                    return UrgentStop::new(self, end).unanswered(why).carry_out();
+                }
+                Err(why) => return Err(why),
+            };
             if self.followers.is_empty() && is_over(units.get(self.target)) {
                 return Ok(());
             }

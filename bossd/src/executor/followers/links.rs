@@ -1,6 +1,8 @@
-//! Finds out whether any unit is linked to a target or may follow it in another way, from the
-//! directories of systemd. This needs no process and no request to systemd.
+//! Finds out whether any unit is linked to a target or may follow it in another way, and which
+//! units are part of it, from the directories of systemd. This needs no process and no request to
+//! systemd.
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
@@ -44,6 +46,67 @@ fn may_be_followed_below(root: &Path, target: &str) -> bool {
         })
 }
 
+/// Returns the units whose files make them part of the target, or part of such a unit.
+pub(super) fn parts_of(target: &str) -> Vec<String> {
+    parts_below(Path::new("/"), target)
+}
+
+fn parts_below(root: &Path, target: &str) -> Vec<String> {
+    let instance = target.split_once('@').and_then(|(_, rest)| rest.strip_suffix(".target"));
+    let (mut seen, mut pairs) = (BTreeSet::new(), Vec::new());
+    for place in PLACES.map(|place| root.join(place)) {
+        for file in with_drop_ins(&place) {
+            let name = file.strip_prefix(&place).unwrap_or(&file).to_string_lossy();
+            let unit = match name.split_once(".d/") {
+                None => &*name,
+                Some((unit, _)) if file.extension().is_some_and(|kind| kind == "conf") => unit,
+                Some(_) => continue,
+            };
+            // A file hides those of the same name in later places.
+            if seen.insert(name.to_string()) {
+                let wholes = wholes(&fs::read_to_string(&file).unwrap_or_default());
+                pairs.extend(wholes.iter().filter_map(|whole| resolved(unit, whole, instance)));
+            }
+        }
+    }
+    let mut found = vec![target.to_owned()];
+    while let Some(at) = pairs.iter().position(|(_, whole)| found.contains(whole)) {
+        found.push(pairs.swap_remove(at).0);
+    }
+    found.retain(|unit| unit != target);
+    found
+}
+
+/// Returns the units with which the unit of this file stops.
+fn wholes(text: &str) -> Vec<String> {
+    let is_setting = |line: &&str| !line.trim_start().starts_with(['#', ';']);
+    let text = text.lines().filter(is_setting).collect::<Vec<_>>().join("\n").replace("\\\n", " ");
+    let (mut section, mut wholes) = ("", Vec::new());
+    for line in text.lines().map(str::trim) {
+        if line.starts_with('[') {
+            section = line;
+        } else if section == "[Unit]"
+            && let Some((key, value)) = line.split_once('=')
+            && matches!(key.trim_end(), "PartOf" | "StopPropagatedFrom")
+        {
+            wholes.extend(value.split_whitespace().map(str::to_owned));
+        }
+    }
+    wholes
+}
+
+/// Returns a unit and what it is part of. `%i` counts only for the `instance` of the target, because
+/// other instances of the unit follow other clusters.
+fn resolved(unit: &str, whole: &str, instance: Option<&str>) -> Option<(String, String)> {
+    if !whole.contains("%i") {
+        return Some((unit.to_owned(), whole.to_owned()));
+    }
+    let instance = instance?;
+    let own = format!("@{instance}.");
+    let unit = unit.replace("@.", &own);
+    unit.contains(&own).then(|| (unit, whole.replace("%i", instance)))
+}
+
 /// Returns the files of a directory for units, and those of their drop-ins.
 fn with_drop_ins(directory: &Path) -> Vec<PathBuf> {
     let is_drop_in = |path: &PathBuf| path.extension().is_some_and(|kind| kind == "d");
@@ -74,7 +137,7 @@ fn names(file: &Path, name: &str) -> bool {
     }
 }
 
-/// All directories for links and drop-ins that systemd.unit(5) lists.
+/// All directories for links and drop-ins that systemd.unit(5) lists, in its order.
 const PLACES: [&str; 13] = [
     "etc/systemd/system.control",
     "run/systemd/system.control",
@@ -115,6 +178,33 @@ mod tests {
         fs::write(of_all.join("a.service"), "").expect("writable");
         assert!(exist_below(home.path(), "boss@web.target"));
         assert!(!exist_below(home.path(), "boss.target"));
+    }
+
+    #[test]
+    fn only_units_whose_valid_files_say_so_are_part_of_a_target() {
+        let home = tempfile::tempdir().expect("a directory");
+        let (packaged, etc) = ("usr/lib/systemd/system", "etc/systemd/system");
+        let part = "[Unit]\nPartOf=boss.target\n";
+        for (place, name, text) in [
+            (packaged, "a.service", part),
+            (etc, "b.service.d/boss.conf", "[Unit]\nPartOf = x.target \\\n  boss.target\n"),
+            (etc, "c.service", "[Unit]\nStopPropagatedFrom=b.service\n"),
+            (etc, "each@.service", "[Unit]\nPartOf=boss@%i.target\n"),
+            (etc, "other@shop.service", "[Unit]\nPartOf=boss@%i.target\n"),
+            (etc, "after.service", "[Unit]\nAfter=boss.target\n#PartOf=boss.target\n"),
+            (etc, "misplaced.service", "[Service]\nPartOf=boss.target\n"),
+            (etc, "old.service.d/boss.conf.bak", part),
+            (packaged, "replaced.service", part),
+            (etc, "replaced.service", "[Unit]\n"),
+        ] {
+            let file = home.path().join(place).join(name);
+            fs::create_dir_all(file.parent().expect("below the root")).expect("writable");
+            fs::write(file, text).expect("writable");
+        }
+        let mut parts = parts_below(home.path(), "boss.target");
+        parts.sort();
+        assert_eq!(parts, ["a.service", "b.service", "c.service"]);
+        assert_eq!(parts_below(home.path(), "boss@web.target"), ["each@web.service"]);
     }
 
     #[test]

@@ -41,6 +41,7 @@ const SECONDS: Duration = Duration::from_secs(4);
 struct Bench {
     home: tempfile::TempDir,
     may_be_followed: fn(&str) -> bool,
+    parts_of: fn(&str) -> Vec<String>,
 }
 
 impl Bench {
@@ -59,7 +60,7 @@ impl Bench {
         drop(pipe);
         assert!(writer.wait().expect("our child").success());
         fs::create_dir(home.path().join("proc")).expect("a directory");
-        let bench = Self { home, may_be_followed: |_| true };
+        let bench = Self { home, may_be_followed: |_| true, parts_of: |_| Vec::new() };
         bench.write("boss.target", "active");
         bench.write("boss.target.more", of_target);
         bench
@@ -96,8 +97,18 @@ impl Bench {
         let followers = Followers::of("boss.target", &remembered);
         let processes = Processes::at(&self.path().join("proc"));
         let (systemd, mounts) = (self.systemd(), Mounts::of(self.path().join("mounts")));
-        let (target, may_be_followed) = ("boss.target", self.may_be_followed);
-        let stop = Stop { systemd, processes, mounts, target, followers, urgent, may_be_followed };
+        let (target, may_be_followed, parts_of) =
+            ("boss.target", self.may_be_followed, self.parts_of);
+        let stop = Stop {
+            systemd,
+            processes,
+            mounts,
+            target,
+            followers,
+            urgent,
+            may_be_followed,
+            parts_of,
+        };
         stop.carry_out(limit)
     }
 }
@@ -342,6 +353,22 @@ fn an_urgent_demote_does_not_ask_about_units_if_none_can_follow() {
     }
     assert_eq!(bench.lines("log"), ["stop --no-block boss.target"]);
     assert!(bench.lines("shown").is_empty(), "systemd may be busy");
+}
+
+#[test]
+fn a_service_that_is_not_recorded_ends_by_its_unit_file_if_systemd_is_busy() {
+    for recorded in [&[][..], &["kept.service"][..]] {
+        let bench = Bench { parts_of: |_| vec!["late.service".to_owned()], ..Bench::new("") };
+        let (mut late, mut other) =
+            (bench.process_of("late.service"), bench.process_of("b.service"));
+        bench.write("stop", "exec sleep 9");
+        bench.write("busy", "exec sleep 9");
+        let ended = bench.stop(recorded, true, SECONDS);
+        assert_eq!(ended.is_ok(), !recorded.is_empty(), "files prove nothing: {ended:?}");
+        assert!(late.try_wait().expect("our child").is_some(), "{recorded:?}: it runs on");
+        assert!(other.try_wait().expect("our child").is_none(), "it does not follow the boss");
+        other.kill().and_then(|()| other.wait()).expect("our child");
+    }
 }
 
 #[test]

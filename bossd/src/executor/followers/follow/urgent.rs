@@ -9,15 +9,21 @@
 //!    a service (`Restart=`).
 //! 3. If systemd is busy, mounts are unmounted here as soon as no process is left.
 //!
+//! A hook may have started a service that is not recorded yet. If systemd is busy, such services are
+//! found by their unit files, and end like the others.
+//!
 //! The demote has succeeded if no process is left and systemd reports the units inactive. A busy
-//! systemd reports nothing, but it has the order, and handles it before it starts anything.
+//! systemd reports nothing, but it has the order, and handles it before it starts anything. That
+//! is not enough if nothing was recorded: the files do not show all that follows the boss.
 
 use std::collections::BTreeSet;
+use std::sync::mpsc::Receiver;
 use std::time::{Duration, Instant};
 
 use super::{BETWEEN_LOOKS, Stop, left_of, part, why_not};
-use crate::executor::followers::dialog::{Answer, Dialog};
+use crate::executor::followers::dialog::{Answer, Dialog, on_thread, result_of};
 use crate::executor::followers::processes::UnitProcess;
+use crate::executor::followers::units::Followers;
 
 /// An urgent demote that runs.
 pub(super) struct UrgentStop<'s> {
@@ -35,6 +41,18 @@ pub(super) struct UrgentStop<'s> {
     again_at: Instant,
     /// Processes that have got SIGTERM. Some end at once when they get it twice.
     asked: BTreeSet<UnitProcess>,
+    search: Search,
+    /// Why it is unknown which units follow: none was recorded, and systemd has not answered.
+    unknown: Option<String>,
+}
+
+/// The search in the unit files for services that are not recorded. It runs on a thread, because a
+/// disk may not answer.
+enum Search {
+    NotBegun,
+    Runs(Receiver<Result<Vec<String>, String>>),
+    /// It has ended, or an answer of systemd has made it needless.
+    Over,
 }
 
 impl<'s> UrgentStop<'s> {
@@ -52,8 +70,15 @@ impl<'s> UrgentStop<'s> {
             ordered: BTreeSet::new(),
             again_at: kill_at,
             asked: BTreeSet::new(),
+            search: Search::NotBegun,
+            unknown: None,
             stop,
         }
+    }
+
+    /// No unit was recorded, and the question about them has failed for this reason.
+    pub(super) fn unanswered(self, why: String) -> Self {
+        Self { unknown: Some(why), ..self }
     }
 
     /// Returns when nothing of the units is left, or at the end of the time with what is.
@@ -63,15 +88,17 @@ impl<'s> UrgentStop<'s> {
             if let Some(answer) = self.systemd.hear() {
                 self.learn(answer);
             }
+            self.search_files();
             let running = self.stop.processes.surely_of(&self.stop.followers);
             self.is_proven &= running.is_empty();
             if running.is_empty() && self.have_ended() {
-                return Ok(());
+                return self.unknown.map_or(Ok(()), Err);
             }
             self.end_processes(&running);
             let is_hopeless = running.is_empty() && self.systemd.is_missing();
             if is_hopeless || left_of(self.end).is_zero() {
-                return Err(why_not(&self.active, &running, self.systemd.problem()));
+                let left = why_not(&self.active, &running, self.systemd.problem());
+                return Err(self.unknown.filter(|_| running.is_empty()).unwrap_or(left));
             }
             if !self.is_proven {
                 let pause = if running.is_empty() { Duration::ZERO } else { BETWEEN_QUESTIONS };
@@ -86,6 +113,7 @@ impl<'s> UrgentStop<'s> {
         self.active = answer.followers.still_active(&answer.properties);
         self.is_proven = self.active.is_empty();
         self.stop.followers = answer.followers;
+        (self.search, self.unknown) = (Search::Over, None);
         let is_again = Instant::now() >= self.again_at && self.systemd.is_settled();
         let is_due = |unit: &&String| is_again || !self.ordered.contains(*unit);
         let due: Vec<_> = self.active.iter().filter(is_due).cloned().collect();
@@ -96,6 +124,34 @@ impl<'s> UrgentStop<'s> {
             self.again_at = Instant::now() + BETWEEN_KILLS;
         }
         self.order(due, is_again);
+    }
+
+    /// Begins the search when systemd turns out to be busy, and takes its result.
+    fn search_files(&mut self) {
+        match &self.search {
+            Search::NotBegun if self.systemd.is_silent() => {
+                let (parts_of, target) = (self.stop.parts_of, self.stop.target.to_owned());
+                self.search = Search::Runs(on_thread(move || Ok(parts_of(&target))));
+            }
+            Search::Runs(search) => {
+                let Some(parts) = result_of(search) else { return };
+                self.search = Search::Over;
+                self.add_running(&parts.unwrap_or_default());
+            }
+            Search::NotBegun | Search::Over => {}
+        }
+    }
+
+    /// Adds those of these units that have processes and are not known yet, and has them stopped.
+    fn add_running(&mut self, parts: &[String]) {
+        let running = self.stop.processes.of(&Followers::of(self.stop.target, parts));
+        let units = running.into_iter().map(|process| process.unit);
+        let new: BTreeSet<_> = units.filter(|unit| !self.stop.followers.covers(unit)).collect();
+        if !new.is_empty() {
+            self.stop.followers.add(new.iter());
+            self.active.extend(new.iter().cloned());
+            self.order(new.into_iter().collect(), false);
+        }
     }
 
     /// Has systemd stop units. It also `kills` them if their time is over, because it knows main
@@ -118,7 +174,10 @@ impl<'s> UrgentStop<'s> {
             return self.systemd.is_settled();
         }
         let followers = &self.stop.followers;
+        // A slow disk must not fail a demote that has ended all recorded units.
+        let has_searched = matches!(self.search, Search::Over) || Instant::now() >= self.kill_at;
         self.systemd.is_silent()
+            && has_searched
             && self.systemd.has_orders()
             && followers.can_end_without_systemd()
             && self.stop.mounts.end(followers, part(self.end, 2))
