@@ -10,7 +10,7 @@ use std::process::{Command, Output, Stdio};
 
 use control::interface::{Refusal, RefusalKind};
 use control::varlink::{Call, Fault, Reply};
-use daemon::{Daemon, bossctl, done, expect, golden, status_with};
+use daemon::{Daemon, bossctl, done, expect, foreseen, golden, status_with};
 use nix::pty::openpty;
 use serde_json::{Value, json};
 
@@ -196,4 +196,101 @@ fn on_a_terminal_the_changes_and_each_removal_are_confirmed() {
     expect(&output, 0, "gamma is not in the file. Remove it from the cluster? [y/N]");
     expect(&output, 0, "gamma stays a member");
     assert_eq!(methods(&daemon.calls()), ["Compare", "ChangeMember", "Apply"]);
+}
+
+fn refusing(kind: RefusalKind, text: &str) -> Vec<Reply> {
+    vec![Reply::from(Fault::from(Refusal::new(kind, text)))]
+}
+
+/// The answer of the leader alpha to its own removal.
+fn alpha_leads() -> Vec<Reply> {
+    refusing(RefusalKind::Refused, "alpha leads the cluster, and the leader keeps its vote.")
+}
+
+/// A status in which alpha and beta can vote, and perhaps gamma.
+fn voters(with_gamma: bool) -> Vec<Reply> {
+    vec![status_with(|status| {
+        for member in status["members"].as_array_mut().expect("a list") {
+            member["connected"] = (with_gamma || member["name"] != "gamma").into();
+            member["vote_lost"] = Value::Null;
+        }
+    })]
+}
+
+/// The replies from the refusal of alpha until this node is the next boss.
+fn handover_to(node: &str, preview: Reply) -> Vec<Vec<Reply>> {
+    let next = status_with(|status| {
+        status["boss"]["node"] = node.into();
+        status["boss"]["epoch"] = 1_790_000_008.into();
+    });
+    let stream = vec![Reply { continues: true, ..status_with(|_| {}) }, next];
+    vec![alpha_leads(), vec![preview], voters(true), vec![done("the boss resigns")], stream]
+}
+
+#[test]
+fn the_leader_hands_over_before_it_is_removed_or_gets_another_kind() {
+    for words in [&["member", "remove", "alpha"][..], &["member", "set-kind", "alpha", "observer"]]
+    {
+        let mut replies = handover_to("beta", foreseen(|_| {}));
+        replies.push(vec![done("it is done")]);
+        let daemon = Daemon::new(replies);
+        let told = "so it hands over first\nbeta became boss, epoch 1790000008\nit is done\nundo: ";
+        expect(&bossctl(&daemon.socket(), words), 0, told);
+        let calls = daemon.calls();
+        let wanted =
+            ["ChangeMember", "PreviewOrder", "GetStatus", "Resign", "GetStatus", "ChangeMember"];
+        assert_eq!(methods(&calls), wanted);
+        assert_eq!(calls[5].parameters, calls[0].parameters);
+    }
+}
+
+#[test]
+fn the_new_leader_is_asked_again_until_the_old_one_is_removed() {
+    let mut replies = handover_to("beta", foreseen(|_| {}));
+    let without_alpha = status_with(|status| {
+        status["members"].as_array_mut().expect("a list").remove(0);
+    });
+    replies.extend([refusing(RefusalKind::Refused, "too few answer"), voters(true)]);
+    replies.extend([refusing(RefusalKind::TryAgain, "the leader was lost"), vec![without_alpha]]);
+    let daemon = Daemon::new(replies);
+    let output = bossctl(&daemon.socket(), &["member", "remove", "alpha"]);
+    expect(&output, 0, "alpha is no longer a member");
+    assert_eq!(daemon.calls().len(), 9);
+}
+
+#[test]
+fn the_leader_stays_if_its_handover_is_impossible_or_in_vain_or_fails() {
+    let nobody = foreseen(|preview| {
+        preview["accepted"] = false.into();
+        preview["refusal"] = "NobodyEligible".into();
+        preview["candidates"][0]["why_not"] = "it is drained".into();
+    });
+    let cases = [
+        (vec![alpha_leads(), vec![nobody], voters(true)], "beta could not be boss: it is drained"),
+        (vec![alpha_leads(), vec![foreseen(|_| {})], voters(false)], "too few voters"),
+        (handover_to("alpha", foreseen(|_| {})), "alpha stays a voter"),
+    ];
+    for (replies, why) in cases {
+        let daemon = Daemon::new(replies);
+        expect(&bossctl(&daemon.socket(), &["member", "remove", "alpha"]), 1, why);
+    }
+}
+
+#[test]
+fn apply_lets_the_leader_hand_over_to_a_member_that_stays() {
+    let remove = |node: &str| json!({ "change": "remove", "node": node });
+    let file = compared(|it| it["members"] = json!([remove("alpha"), remove("beta")]));
+    let preview = foreseen(|preview| {
+        preview["candidates"][1] = json!({ "node": "delta", "fit": true, "why_not": null });
+    });
+    let mut replies = vec![vec![file], voters(true)];
+    replies.extend(handover_to("delta", preview));
+    replies.extend([vec![done("alpha is removed")], voters(true), vec![done("beta is removed")]]);
+    replies.push(vec![done("the settings are published")]);
+    let daemon = Daemon::new(replies);
+    let output = bossctl(&daemon.socket(), &["apply", "--yes", "--remove", "/dev/null"]);
+    expect(&output, 0, "delta became boss, epoch 1790000008\nalpha is removed\nbeta is removed\n");
+    let calls = daemon.calls();
+    assert_eq!(methods(&calls)[5], "Switchover");
+    assert_eq!(calls[5].parameters, json!({ "to": "delta" }));
 }

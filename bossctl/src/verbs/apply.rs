@@ -17,8 +17,8 @@ use control::interface::{self, ChangeMember, MAX_TEXT, MemberChange, Refusal, Re
 use serde_json::Value;
 
 use self::votes::NewVotes;
-use super::connect;
 use super::wait::PATIENCE;
+use super::{connect, handover};
 use crate::args;
 use crate::exit::{Exit, Failure, answer};
 use crate::instances::Server;
@@ -88,7 +88,7 @@ fn change_members(
         };
         let text = if may {
             votes.wait(socket, step)?;
-            let text = change_member(socket, file, step)?;
+            let text = change_member(socket, file, step, steps)?;
             votes.made(step);
             text
         } else {
@@ -104,6 +104,7 @@ fn change_member(
     socket: &Path,
     file: &interface::Apply,
     step: &ChangeMember,
+    steps: &[ChangeMember],
 ) -> Result<String, Failure> {
     let begin = Instant::now();
     let (mut may_be_made, mut refusals) = (false, 0);
@@ -112,6 +113,9 @@ fn change_member(
             Ok(done) => return Ok(done.text),
             Err(error) => error,
         };
+        if handover::is_needed(&error) {
+            return Ok(handover::change_leader(socket, step, steps)?.text);
+        }
         let is_early = matches!(&error, ClientError::Refused(refusal)
             if refusal.kind == RefusalKind::TryAgain);
         may_be_made |= is_early;

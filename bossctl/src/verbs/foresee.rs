@@ -46,7 +46,7 @@ pub(super) fn look_ahead(socket: &Path, order: &PreviewOrder, how: &How) -> Resu
 }
 
 /// Returns the refusal that the change would get, or `None` if it would be accepted.
-fn refusal(preview: &Preview) -> Option<Refusal> {
+pub(super) fn refusal(preview: &Preview) -> Option<Refusal> {
     if preview.accepted {
         return None;
     }

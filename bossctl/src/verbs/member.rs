@@ -9,8 +9,8 @@ use control::model::Status;
 use serde_json::{Value, json};
 
 use super::change::finish;
-use super::connect;
 use super::status::understood;
+use super::{connect, handover};
 use crate::args;
 use crate::exit::{Exit, Failure, answer};
 use crate::render::{self, Selection};
@@ -25,7 +25,11 @@ pub fn member(socket: &Path, args: &args::Member) -> Result<Exit, Failure> {
         args::Member::SetKind(set) => ChangeMember::set_kind(&set.node, set.kind),
         args::Member::SetAddress(set) => ChangeMember::set_address(&set.node, &set.address),
     };
-    let done = connect(socket)?.change_member(&change)?;
+    let answered = connect(socket)?.change_member(&change);
+    let done = match answered {
+        Err(error) if handover::is_needed(&error) => handover::change_leader(socket, &change, &[])?,
+        answered => answered?,
+    };
     finish(socket, &done, None)
 }
 

@@ -11,6 +11,7 @@ pub mod config;
 pub mod confirm;
 mod foresee;
 mod goal;
+mod handover;
 pub mod import;
 pub mod install;
 pub mod join;

@@ -11,7 +11,7 @@ use bossctl::playground::ports::reserve;
 use control::model::{Kind, Level, Status};
 use harness::{Bed, bossctl, bossd, first_bossd, until};
 
-use crate::hooks_under_fire::wrote;
+use crate::hooks_under_fire::{ctl, wrote};
 use crate::presence::TELLS;
 use crate::remedies::{edit, free_address};
 use crate::steps::{all_say, quick};
@@ -78,10 +78,6 @@ fn a_server_is_added_by_one_command_and_becomes_boss_and_another_is_removed() {
     assert!(output.expect("it runs").status.success());
     let second = bed.boss_after(&first);
     assert_eq!(second.name, "delta");
-    let refused = member(&bed, asked, &["remove", "delta"]);
-    assert_eq!(refused.status.code(), Some(1));
-    let why = String::from_utf8_lossy(&refused.stderr).into_owned();
-    assert!(why.contains("Hand over with \"bossctl switchover\""), "{why}");
 
     let told = changed(&bed, asked, &["remove", &first.name]);
     let undo = format!("undo: bossctl member add --kind voter --priority 100 {} ", first.name);
@@ -112,6 +108,38 @@ fn a_server_is_added_by_one_command_and_becomes_boss_and_another_is_removed() {
     }
     bed.agree_on(&second);
     bed.judge(Some(&second));
+}
+
+#[test]
+fn one_command_makes_the_boss_hand_over_and_removes_it_or_changes_its_kind() {
+    let mut bed = Bed::start(&quick(&["alpha", "beta", "gamma", "delta"]));
+    let first = bed.boss();
+    let asked = (first.index + 1) % 4;
+    until("a pause", || (ctl(&bed, asked, &["pause"]).0 == Some(0)).then_some(()));
+    until("a refusal that names the pause", || {
+        let (code, why) = ctl(&bed, asked, &["member", "remove", &first.name]);
+        assert_ne!(code, Some(0), "{why}");
+        why.contains("cannot hand over: the cluster is paused").then_some(())
+    });
+    until("its end", || (ctl(&bed, asked, &["resume"]).0 == Some(0)).then_some(()));
+    bed.agree_on(&first);
+
+    let told = changed(&bed, asked, &["set-kind", &first.name, "witness"]);
+    let second = bed.boss_after(&first);
+    assert!(told.contains(&format!("hands over first\n{} became boss", second.name)), "{told}");
+
+    // The boss itself is asked.
+    let told = changed(&bed, second.index, &["remove", &second.name]);
+    assert!(told.contains(&format!("{} is no longer a member", second.name)), "{told}");
+    bed.node(second.index).stop();
+    assert!(bed.gone(second.index).expect("ended").success());
+    let third = bed.boss_after(&second);
+    assert!(told.contains(&format!("hands over first\n{} became boss", third.name)), "{told}");
+    all_say(&mut bed, "a witness, and three members", |status| {
+        let is_witness = status.member(&first.name).is_some_and(|it| it.kind == Kind::Witness);
+        is_witness && status.member(&second.name).is_none()
+    });
+    assert_eq!(bed.judge(Some(&third)).len(), 3, "two planned moves");
 }
 
 #[test]

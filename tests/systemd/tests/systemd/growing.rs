@@ -31,15 +31,17 @@ fn a_cluster_grows_shrinks_and_is_renewed_and_a_web_client_notices_only_the_plan
         all_vote(&site, voters);
         site.agree_on(&first);
     }
-    // The newest server can do the job as well. The boss cannot be removed, so it moves back.
+    // The newest server can do the job as well. Its removal moves the boss back.
     let second = hand_over(&site, &first, EPSILON);
-    let third = hand_over(&site, &second, ALPHA);
     for host in [DELTA, EPSILON] {
         let name = site.machine(host).name();
         obey(site.machine(ALPHA), &format!("bossctl member remove {name}"));
         site.machine(host).done("systemctl disable --quiet --now bossd");
         site.count_out(host);
     }
+    let third = site.boss_after(&second);
+    assert_eq!(third.index, ALPHA);
+    site.nobody_waited(&third);
     all_vote(&site, 3);
 
     replace(&mut site, &tree, ALPHA, GAMMA);
