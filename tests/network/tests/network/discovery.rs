@@ -6,10 +6,10 @@ use std::fs::{self, OpenOptions};
 use std::io::Write as _;
 use std::net::Ipv4Addr;
 
-use control::model::Kind;
+use control::model::{Kind, Status};
 use harness::acting;
 use network::command::run;
-use network::{HostsFiles, NameServer, Options, Site, address, names, plan};
+use network::{HostsFiles, NameServer, Options, Site, address, address6, names, plan};
 
 use crate::{allowed, renewals};
 
@@ -93,6 +93,40 @@ fn members_that_have_all_moved_find_each_other_by_srv_records() {
     let _server = server.expect("it is installed");
     files.set_name_server(NameServer::ADDRESS).expect("our own hosts");
     site.start_all().expect("started");
+    let boss = site.boss();
+    renewals(&mut site, &boss, 20);
+    site.judge(Some(&boss));
+}
+
+#[test]
+fn members_that_have_all_moved_find_each_other_by_a_name_with_a_and_aaaa_records() {
+    if !allowed() || !has_dnsmasq() {
+        return;
+    }
+    let mut site = all_moved("dns = \"members.test\"");
+    site.lan().add_ipv6().expect("our own hosts");
+    for host in 0..3 {
+        let listen = format!("listen = \"{}:", address(host));
+        replace(&site, host, "node.toml", &listen, "listen = \"[::]:");
+    }
+    // Beta and gamma can find each other by AAAA records only.
+    let hosts = format!(
+        "{} members.test\n{} members.test\n{} members.test\n",
+        address(0),
+        address6(1),
+        address6(2)
+    );
+    let files = HostsFiles::write(site.lan(), |_| String::new()).expect("our own hosts");
+    let server = NameServer::start(site.lan(), site.dir(), &hosts, &[]);
+    let _server = server.expect("it is installed");
+    files.set_name_server(NameServer::ADDRESS).expect("our own hosts");
+    site.start_all().expect("started");
+    site.until("all three addresses, and connections between all members", |seen| {
+        let has_all = |status: &Status| {
+            status.quorum.connected == 3 && status.discovery.iter().any(|way| way.found == 3)
+        };
+        seen.iter().all(|seen| seen.status().is_some_and(has_all)).then_some(())
+    });
     let boss = site.boss();
     renewals(&mut site, &boss, 20);
     site.judge(Some(&boss));
