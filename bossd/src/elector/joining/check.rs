@@ -75,6 +75,16 @@ fn gives_votes_back(snapshot: &Snapshot) -> bool {
 /// The reason for refusing a name that is taken.
 pub(in crate::elector) fn taken(picture: &Picture, node: &str) -> String {
     let snapshot = &picture.snapshot;
+    if snapshot.state.member_changes == MemberChanges::Frozen {
+        // No server can join, and no member can be removed. But any server with the certificate of
+        // a voter reports its version.
+        return format!(
+            "{node} is the name of a member, and members cannot change until every voter has \
+             connected with a version for that: upgrade and start bossd on all voters. If {node} is \
+             lost for good, replace it without a token: give the new server its address, a \
+             certificate from `bossctl ca issue {node}` and a copy of cluster.toml, and start bossd"
+        );
+    }
     let is_away = snapshot.peers.iter().any(|it| it.node.as_str() == node && !it.connected);
     let remedy = if !gives_votes_back(snapshot) {
         format!("first run `bossctl member remove {node}`")

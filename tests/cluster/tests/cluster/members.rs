@@ -258,3 +258,30 @@ fn members_change_only_after_the_upgrade_of_the_last_voter_which_is_named() {
     let boss = bed.boss();
     bed.judge(Some(&boss));
 }
+
+#[test]
+fn a_voter_that_is_lost_before_its_upgrade_is_replaced_as_the_refusal_of_a_token_says() {
+    let mut bed = Bed::prepare(&quick(&["alpha", "beta", "gamma"]));
+    for (index, program) in [bossd(), bossd(), first_bossd()].iter().enumerate() {
+        bed.node_mut(index).start(program).expect("started");
+    }
+    bed.boss();
+    let life = |status: &Status| status.member("gamma")?.incarnation.clone();
+    let old = bed.until("the state directory of gamma", |seen| life(seen[0].status()?));
+    bed.node(2).stop();
+    assert!(bed.gone(2).expect("ended").success());
+    let authority = bed.dir().join("ca").display().to_string();
+    let (code, why) =
+        ctl(&bed, 0, &["token", "create", "--for", "gamma", "--authority", &authority]);
+    assert_eq!(code, Some(1), "{why}");
+    assert!(why.contains("replace it without a token") && !why.contains("member remove"), "{why}");
+
+    // The new server has the address, a certificate and the file, and no state.
+    fs::remove_dir_all(bed.node(2).dir.join("state")).expect("ours");
+    bed.start_node(2).expect("started");
+    all_say(&mut bed, "the new gamma votes", |status| {
+        votes(status, "gamma") && life(status).is_some_and(|new| new != old)
+    });
+    let boss = bed.boss();
+    bed.judge(Some(&boss));
+}

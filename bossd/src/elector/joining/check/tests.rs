@@ -83,10 +83,13 @@ fn a_new_server_can_take_the_place_of_a_lost_one_if_members_are_readmitted() {
     let of = |picture: &Picture| check(picture, &token("alpha"), &request("alpha"), NOW);
     picture.snapshot.leader = Some(picture.snapshot.me.clone());
     picture.snapshot.peers[0].connected = false;
-    for changes in [MemberChanges::Frozen, MemberChanges::ByCommand] {
+    for (changes, advice) in [
+        (MemberChanges::Frozen, "`bossctl ca issue alpha`"),
+        (MemberChanges::ByCommand, "`bossctl member remove alpha`"),
+    ] {
         Arc::make_mut(&mut picture.snapshot.state).member_changes = changes;
         let refusal = of(&picture).expect_err("it would get no vote");
-        assert!(refusal.text.ends_with("`bossctl member remove alpha`"), "{refusal}");
+        assert!(refusal.text.contains(advice), "{refusal}");
     }
     Arc::make_mut(&mut picture.snapshot.state).member_changes = MemberChanges::Automatic;
     of(&picture).expect("alpha is lost");
