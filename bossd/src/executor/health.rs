@@ -260,7 +260,8 @@ mod tests {
         assert_eq!(judged(&[(None, Failing), (None, Waiting)]), (Condition::Fault, 0, 0));
         let weights = |state| [(Some(-50), state), (Some(20), state)];
         assert_eq!(judged(&weights(Ok)), (Condition::Healthy, 20, 0));
-        assert_eq!(judged(&weights(Waiting)), (Condition::Healthy, 0, 0));
+        assert_eq!(judged(&weights(Waiting)), (Condition::Unknown, 0, 0));
+        assert_eq!(judged(&[(None, Failing), (Some(-50), Waiting)]), (Condition::Fault, 0, 0));
         assert_eq!(judged(&weights(Failing)), (Condition::Healthy, -50, 70));
     }
 
@@ -316,8 +317,9 @@ mod tests {
         let condition = |health: &ServerHealth| judge(&health.checks).condition;
         assert_eq!(condition(&health), Condition::Unknown);
         health.set_interface(now, "eth0", Ok(()));
-        assert_eq!((condition(&health), health.illness()), (Condition::Healthy, Illness::None));
+        assert_eq!(condition(&health), Condition::Unknown, "the one with a weight has no result");
         health.set_interface(now, "eth1", Ok(()));
+        assert_eq!((condition(&health), health.illness()), (Condition::Healthy, Illness::None));
         health.set_interface(now, "eth1", down());
         assert_eq!((health.illness(), health.wake()), (Illness::None, Some(later)));
         health.look_again(later);

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use control::interface::Switchover;
 use control::model::{CheckState, Level, Member, Status};
-use harness::{Acting, Bed, Edge, Line, until};
+use harness::{Acting, Bed, Edge, Line, agreed, until};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
@@ -267,13 +267,23 @@ fn a_check_that_hangs_floods_forks_or_cannot_start_is_named_and_costs_nothing_el
 
 /// Ends when the file `go` is there.
 const WAITS: &str = "#!/bin/sh\nuntil [ -e \"${0%/*}/go\" ]; do sleep 0.02; done\n";
+const SLOW: &str = "[[check]]\nname = \"web\"\nrun = [\"./health/waits\"]\ntimeout = \"1m\"\n";
+
+fn go(bed: &Bed, index: usize) {
+    fs::write(bed.node(index).dir.join("health/go"), "").expect("our own directory");
+}
 
 #[test]
 fn a_server_waits_for_the_first_result_of_its_checks_before_it_becomes_boss() {
-    let lines = "[[check]]\nname = \"web\"\nrun = [\"./health/waits\"]\ntimeout = \"1m\"\n";
-    let go = |bed: &Bed, index: usize| {
-        fs::write(bed.node(index).dir.join("health/go"), "").expect("our own directory");
-    };
+    alpha_waits_for(SLOW);
+}
+
+#[test]
+fn a_server_waits_for_the_first_result_of_a_check_with_a_weight_too() {
+    alpha_waits_for(&format!("{SLOW}weight = -10\n"));
+}
+
+fn alpha_waits_for(lines: &str) {
     let mut bed = start(lines, |bed| {
         for index in 0..3 {
             write_script(&bed.node(index).dir.join("health/waits"), WAITS);
@@ -296,4 +306,24 @@ fn a_server_waits_for_the_first_result_of_its_checks_before_it_becomes_boss() {
     let after = bed.boss_after(&boss);
     assert_eq!(after.name, "alpha");
     bed.judge(Some(&after));
+}
+
+#[test]
+fn a_check_that_a_reload_adds_does_not_cost_the_boss_its_job() {
+    let mut bed = start("failback = \"auto\"\nfailback-delay = \"0ms\"\n", |bed| {
+        write_script(&bed.node(0).dir.join("health/waits"), WAITS);
+    });
+    bed.until("alpha is boss", |seen| agreed(seen).filter(|boss| boss.index == 0));
+    let boss = whole(&mut bed);
+    // Only alpha gets the check, so the others are healthy while it has no result.
+    let config = bed.node(0).config();
+    let text = fs::read_to_string(&config).expect("our own file");
+    fs::write(&config, format!("{text}\n{SLOW}weight = -10\n")).expect("our own file");
+    bed.client(0).reload(true).expect("it is valid");
+    all_see(&mut bed, "alpha", CheckState::Waiting, "");
+    renewals(&mut bed, &boss, 10);
+    go(&bed, 0);
+    all_see(&mut bed, "alpha", CheckState::Ok, "");
+    renewals(&mut bed, &boss, 5);
+    bed.judge(Some(&boss));
 }
