@@ -235,7 +235,7 @@ impl Node {
         let stay = self.hard.state.stay && !self.sabotage.is(Mutant::FailbackIgnoresStay);
         // No other node can become boss while the cluster is paused.
         let may = !stay && self.phase == Phase::Boss && self.hard.state.paused.is_none();
-        let best = self.better_successor(now).filter(|_| may);
+        let best = self.better_successor(now).filter(|_| may && !self.awaits_result());
         let Mode::Leader(leader) = &mut self.standing else { return None };
         leader.better_since = match (best, leader.better_since.take()) {
             (Some(best), Some((node, since))) if best == node => Some((node, since)),

@@ -164,6 +164,7 @@ impl Node {
         let by_fault = in_fault && !self.sabotage.is(Mutant::H4KeepsIllBoss);
         let by_weight = prefer.contains(&Criterion::Priority)
             && self.phase == Phase::Boss
+            && !self.awaits_result()
             && !self.sabotage.is(Mutant::H5KeepsWorseBoss);
         let best = self.best_of(&contenders, now, |it| {
             let weighs_more = it.health.lost < mine.health.lost
@@ -175,6 +176,13 @@ impl Node {
                 && (by_fault || (by_weight && weighs_more))
         });
         best.map(|best| best.node.clone())
+    }
+
+    /// H3: returns whether this boss stays because a new check has no result yet. Every healthy node is
+    /// preferred to it until then, and its priority is not known.
+    pub(crate) fn awaits_result(&self) -> bool {
+        self.facts.health.condition == Condition::Unknown
+            && !self.sabotage.is(Mutant::H3LeavesWithoutResult)
     }
 
     /// Returns whether this boss demotes although no node takes over: all others are in fault too, and

@@ -250,6 +250,8 @@ mutants! {
     H2IgnoresWeights,
     /// H3: a node becomes boss although a check fails or has no result.
     H3PromotesIll,
+    /// H3: a boss hands over while a new check has no result.
+    H3LeavesWithoutResult,
     /// H4: a boss stays although a check fails and a healthy node is there.
     H4KeepsIllBoss,
     /// H5: a boss stays although its checks put it below another node.

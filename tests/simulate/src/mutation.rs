@@ -26,8 +26,9 @@ const FOR_EVERY_RULE: u64 = 600;
 /// few to notice each of their mutants in time, and so do checks that fail in turn (H6). No operator
 /// errs about a demote by hand (X7). Most mutants of the roles (G3 to G5) need a rare order of events, or
 /// cost only time. N10 decides something only if a store breaks its word. The scripts `confirm_alive`,
-/// `member_*`, `no_ping_pong`, `demote_again`, `role_*` and `store_*` notice them.
-const OUTSIDE: [Broken; 23] = [
+/// `member_*`, `no_ping_pong`, `demote_again`, `role_*` and `store_*` notice them. A boss that hands
+/// over before its first result breaks no property; `boss_without_result` notices that.
+const OUTSIDE: [Broken; 24] = [
     Broken::Core(Mutant::V7BelievesForEver),
     Broken::Core(Mutant::R1IgnoresUnpromised),
     Broken::Core(Mutant::M1ChangesUncommitted),
@@ -43,6 +44,7 @@ const OUTSIDE: [Broken; 23] = [
     Broken::Core(Mutant::M7FoundsBesideOthers),
     Broken::Core(Mutant::M7ForgetsClaims),
     Broken::Core(Mutant::M8FoundsAnother),
+    Broken::Core(Mutant::H3LeavesWithoutResult),
     Broken::Core(Mutant::H6ForgetsChanges),
     Broken::Core(Mutant::G3DecidesAtOnce),
     Broken::Core(Mutant::G4CountsFromReceipt),

@@ -13,7 +13,11 @@ impl Subject<'_> {
     pub(super) fn checks(&self) -> Vec<Ground> {
         let mut found = Vec::new();
         if let Some(check) = self.member.blocking_check() {
-            let (holds, then) = self.blocked();
+            let (holds, then) = match (check.state, self.acts()) {
+                (CheckState::Waiting, true) => (None, "it stays the boss until it has one"),
+                (CheckState::Waiting, false) => (Some(false), "until then, it cannot become boss"),
+                (CheckState::Ok | CheckState::Failing, _) => self.blocked(),
+            };
             let rule = if self.acts() { "H4" } else { "H3" };
             let text = format!("{}; {then}", of_it(check));
             found.push(ground(About::Eligibility, rule, holds, text));
@@ -35,7 +39,7 @@ impl Subject<'_> {
         found
     }
 
-    /// Returns what follows from a check without a weight that does not succeed.
+    /// Returns what follows from a check without a weight that fails.
     fn blocked(&self) -> (Option<bool>, &'static str) {
         let state = &self.snapshot.state;
         let is_well = |name: &&election::NodeId| {

@@ -46,6 +46,9 @@ impl Subject<'_> {
     /// Returns whether the boss stays although `first` is preferred, and why.
     fn stays(&self, first: &Member) -> (bool, String) {
         let state = &self.snapshot.state;
+        if health(self.member).condition == Condition::Unknown {
+            return (true, "a boss that acts stays until its checks have a result".to_owned());
+        }
         let is_less_ill = health(first).lost < health(self.member).lost;
         let by_weight = state.policy.prefer.contains(&Criterion::Priority)
             && is_less_ill

@@ -51,6 +51,21 @@ fn an_ill_boss_is_explained_with_what_keeps_it() {
 }
 
 #[test]
+fn a_check_without_a_result_keeps_a_boss_and_holds_back_the_others() {
+    let waiting = |at: usize| {
+        let mut picture = all_well();
+        failing(&mut picture, at, None);
+        picture.status_mut().members[at].checks[0].state = CheckState::Waiting;
+        picture
+    };
+    let found = of(&waiting(0), "alpha");
+    expect(&found, About::Eligibility, "H4", None, "no result yet; it stays the boss");
+    expect(&found, About::Preference, "C1", Some(true), "stays until its checks have a result");
+    let found = of(&waiting(1), "beta");
+    expect(&found, About::Eligibility, "H3", Some(false), "until then, it cannot become boss");
+}
+
+#[test]
 fn weights_decide_only_against_a_boss_whose_own_checks_fail() {
     let mut picture = all_well();
     picture.status_mut().members[1].effective_priority = Some(250);
