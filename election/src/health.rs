@@ -17,15 +17,15 @@ pub struct Health {
     pub score: Option<i64>,
 }
 
-/// What the checks without a weight say.
+/// What the checks say, apart from their weights.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub enum Condition {
-    /// All of them succeed, or there are none.
+    /// Each has a result, and those without a weight succeed.
     #[default]
     Healthy,
-    /// None of them fails, and one has no result yet.
+    /// None without a weight fails, and one of any kind has no result yet.
     Unknown,
-    /// One of them fails.
+    /// One without a weight fails.
     Fault,
 }
 

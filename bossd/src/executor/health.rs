@@ -8,7 +8,7 @@ mod interfaces;
 use std::collections::BTreeMap;
 
 use control::model::{Check, CheckState, VirtualAddress};
-use election::{Condition, Health, Moment};
+use election::{Condition, Health, Moment, Span};
 use tracing::{info, warn};
 
 use crate::config::{CheckConfig, Config};
@@ -35,6 +35,8 @@ pub(super) struct ServerHealth {
     given: Vec<CheckConfig>,
     /// In the order of the configuration, and then those of the interfaces of `[[address]]`.
     checks: Vec<Check>,
+    /// When each check without a result fails, by its name.
+    due: BTreeMap<String, Moment>,
     interfaces: Interfaces,
     /// The number for the order of preference.
     score: Option<i64>,
@@ -43,7 +45,7 @@ pub(super) struct ServerHealth {
 }
 
 impl ServerHealth {
-    /// Begins without a result. This server cannot be boss until the checks without a weight have one.
+    /// Begins without a result. This server cannot be boss until each check has one.
     pub(super) fn new(config: &Config) -> Self {
         let mut health = Self::default();
         health.set_config(config);
@@ -53,6 +55,8 @@ impl ServerHealth {
     /// Handles a reload: a check that looks at the same thing keeps its result.
     pub(super) fn set_config(&mut self, config: &Config) {
         self.given.clone_from(&config.checks);
+        // The worker may start a check anew, with another timeout.
+        self.due.clear();
         self.interfaces.set_config(config);
         if config.cluster.state.policy.script.is_none() {
             self.score = None;
@@ -72,6 +76,12 @@ impl ServerHealth {
             _ => without_result(given),
         });
         self.checks = checks.collect();
+        for (given, check) in all().zip(&self.checks) {
+            if check.state == CheckState::Waiting {
+                let due = now.plus(given.timeout).plus(GRACE);
+                self.due.entry(check.name.clone()).or_insert(due);
+            }
+        }
         for result in self.interfaces.set_checks(all(), now) {
             self.set(result);
         }
@@ -80,6 +90,7 @@ impl ServerHealth {
     /// Sets the result of a check. One that the configuration does not have is ignored: it was
     /// removed by a reload meanwhile.
     pub(super) fn set(&mut self, result: Check) {
+        self.due.remove(&result.name);
         let Some(check) = self.checks.iter_mut().find(|check| check.name == result.name) else {
             return;
         };
@@ -115,16 +126,23 @@ impl ServerHealth {
         }
     }
 
-    /// Looks at interfaces again if it is time.
+    /// Looks at interfaces again if it is time. A check fails if its first result is overdue: it must not
+    /// keep this server from being boss for ever.
     pub(super) fn look_again(&mut self, now: Moment) {
         for result in self.interfaces.look_again(now) {
             self.set(result);
         }
+        let is_overdue =
+            |check: &&Check| self.due.get(&check.name).is_some_and(|due| due.over_when_either(now));
+        let overdue: Vec<_> = self.checks.iter().filter(is_overdue).cloned().collect();
+        self.fail(overdue, NO_RESULT);
+        // Some of these checks do not exist any more.
+        self.due.retain(|_, due| !due.over_when_either(now));
     }
 
-    /// Returns when to look at an interface again.
+    /// Returns when to look again.
     pub(super) fn wake(&self) -> Option<Moment> {
-        self.interfaces.wake()
+        self.due.values().copied().chain(self.interfaces.wake()).reduce(Moment::earliest)
     }
 
     /// No worker has answered for a while. Its results are out of date, so its checks fail.
@@ -132,8 +150,12 @@ impl ServerHealth {
         self.score = None;
         let of_worker = |check: &&Check| check.kind != INTERFACE;
         let results: Vec<_> = self.checks.iter().filter(of_worker).cloned().collect();
-        for check in results {
-            let (state, said) = (CheckState::Failing, Some(SILENT.to_owned()));
+        self.fail(results, SILENT);
+    }
+
+    fn fail(&mut self, checks: Vec<Check>, why: &str) {
+        for check in checks {
+            let (state, said) = (CheckState::Failing, Some(why.to_owned()));
             self.set(Check { state, since_s: clock::wall_s(), said, ..check });
         }
     }
@@ -209,6 +231,10 @@ fn log(check: &Check, before: CheckState) {
 /// The kind of the checks that the worker does not do.
 const INTERFACE: &str = "interface";
 const SILENT: &str = "the process that runs the checks has ended";
+const NO_RESULT: &str = "it has given no first result";
+/// A check that hangs reports that itself. This is how much longer than its timeout it may need: the
+/// check of a unit waits twice 10 s for systemd.
+const GRACE: Span = Span::from_secs(30);
 
 /// Returns what the election has to know about these results.
 fn judge(checks: &[Check]) -> Health {
@@ -216,15 +242,13 @@ fn judge(checks: &[Check]) -> Health {
     for check in checks {
         match (check.weight, check.state) {
             (None, CheckState::Ok) => {}
-            (None, CheckState::Waiting) => {
+            (_, CheckState::Waiting) => {
                 health.condition = health.condition.max(Condition::Unknown);
             }
             (None, CheckState::Failing) => health.condition = Condition::Fault,
             (Some(weight), CheckState::Ok) => {
                 health.weight = health.weight.saturating_add(weight.max(0));
             }
-            // Until the first result, the weight moves nothing.
-            (Some(_), CheckState::Waiting) => {}
             (Some(weight), CheckState::Failing) => {
                 health.weight = health.weight.saturating_add(weight.min(0));
                 health.lost = health.lost.saturating_add(weight.unsigned_abs());
@@ -236,8 +260,6 @@ fn judge(checks: &[Check]) -> Health {
 
 #[cfg(test)]
 mod tests {
-    use election::Span;
-
     use super::*;
     use crate::executor::bench::Bench;
 
@@ -330,6 +352,22 @@ mod tests {
         let names: Vec<_> = health.checks.iter().map(|check| check.name.as_str()).collect();
         assert_eq!(names, ["inside", "interface eth0", "interface eth2"]);
         assert!(health.reason().contains("the check interface eth2 fails: it is down"));
+    }
+
+    #[test]
+    fn a_check_about_which_nothing_is_heard_fails_in_the_end() {
+        let mut health = of_config(
+            "[[check]]\nname = \"a\"\nprocess = \"x\"\n\
+             [[check]]\nname = \"b\"\nprocess = \"y\"\nweight = -50\n",
+        );
+        health.set(check("a", None, CheckState::Ok));
+        let due = health.wake().expect("b has no result");
+        health.look_again(due.minus(Span::from_secs(1)));
+        assert_eq!(judge(&health.checks).condition, Condition::Unknown);
+        health.look_again(due);
+        let Health { condition, lost, .. } = judge(&health.checks);
+        assert_eq!((condition, lost, health.wake()), (Condition::Healthy, 50, None));
+        assert_eq!(health.reason(), format!("the check b fails: {NO_RESULT}"));
     }
 
     #[test]

@@ -112,12 +112,12 @@ impl Member {
         self.voter && self.connected && self.vote_lost.is_none()
     }
 
-    /// Returns the check that keeps the member from being boss. One that fails comes before one that
-    /// has no result yet.
+    /// Returns the check that keeps the member from being boss. One without a weight that fails comes
+    /// before any that has no result yet.
     pub fn blocking_check(&self) -> Option<&Check> {
         let mut decisive = self.checks.iter().filter(|check| check.weight.is_none());
-        let failing = decisive.clone().find(|check| check.state == CheckState::Failing);
-        failing.or_else(|| decisive.find(|check| check.state == CheckState::Waiting))
+        let failing = decisive.find(|check| check.state == CheckState::Failing);
+        failing.or_else(|| self.checks.iter().find(|check| check.state == CheckState::Waiting))
     }
 }
 

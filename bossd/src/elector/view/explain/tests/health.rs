@@ -54,7 +54,7 @@ fn an_ill_boss_is_explained_with_what_keeps_it() {
 fn a_check_without_a_result_keeps_a_boss_and_holds_back_the_others() {
     let waiting = |at: usize| {
         let mut picture = all_well();
-        failing(&mut picture, at, None);
+        failing(&mut picture, at, Some(-50));
         picture.status_mut().members[at].checks[0].state = CheckState::Waiting;
         picture
     };
