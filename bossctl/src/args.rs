@@ -142,7 +142,7 @@ pub enum Verb {
 pub struct Status {
     /// Show only this member, in detail
     pub node: Option<String>,
-    /// Also show all health checks and the virtual addresses
+    /// Also show the health checks of all observers, and the virtual addresses
     #[arg(long, conflicts_with_all = ["node", "json"])]
     pub details: bool,
     /// Print the whole document as JSON

@@ -60,7 +60,7 @@ pub fn span(span: Duration) -> String {
 
 /// Formats the status of the whole cluster.
 pub fn status(status: &Status, colour: bool) -> String {
-    whole(status, colour, health::failing)
+    whole(status, colour, health::of_listed)
 }
 
 /// Formats it with all roles, health checks and virtual addresses.
@@ -184,12 +184,17 @@ fn timing(status: &Status) -> String {
     )
 }
 
-fn table(status: &Status, page: &mut Page) {
+/// Returns the members that the table only counts, and those that have a row in it.
+fn counted_and_listed(status: &Status) -> (Vec<&Member>, Vec<&Member>) {
     let crowd = status.members.len() > ROWS;
-    let (counted, shown): (Vec<&Member>, Vec<&Member>) = status
+    status
         .members
         .iter()
-        .partition(|member| crowd && member.kind == Kind::Observer && member.name != status.node);
+        .partition(|member| crowd && member.kind == Kind::Observer && member.name != status.node)
+}
+
+fn table(status: &Status, page: &mut Page) {
+    let (counted, shown) = counted_and_listed(status);
     let longest = shown.iter().map(|member| member.name.chars().count()).max().unwrap_or_default();
     let most = if roles::has_roles(status) { roles::NAME } else { NAME };
     let width = longest.clamp("member".len(), most);

@@ -3,25 +3,57 @@
 use control::model::{Check, CheckState, Member, Status, VirtualAddress};
 
 use super::page::{Page, wall_clock};
+use super::{NAMED, counted_and_listed};
 
-/// Adds the checks that fail. Without any, the page stays as it is.
-pub(super) fn failing(status: &Status, page: &mut Page) {
-    list("checks", of_members(status, |check| check.state == CheckState::Failing), page);
+/// Adds all checks of the members that the table lists, first those that fail. Of the members that it
+/// only counts, some checks that fail are added. Without any check, the page stays as it is.
+pub(super) fn of_listed(status: &Status, page: &mut Page) {
+    let (counted, listed) = counted_and_listed(status);
+    let fails = |(_, check): &(&Member, &Check)| check.state == CheckState::Failing;
+    let (failing, others): (Vec<_>, Vec<_>) = checks_of(listed).partition(fails);
+    let (of_counted, rest): (Vec<_>, Vec<_>) = checks_of(counted).partition(fails);
+    let named = failing.iter().chain(of_counted.iter().take(NAMED));
+    let mut texts: Vec<_> = named.map(|(member, check)| text_at(&member.name, check)).collect();
+    texts.extend(joined(&others));
+    let unnamed = of_counted.len().saturating_sub(NAMED);
+    let more = rest.len() + unnamed;
+    if more > 0 {
+        texts.push(format!(
+            "{more} more on observers, {unnamed} of them failing: `bossctl status --details`"
+        ));
+    }
+    list("checks", texts, page);
+}
+
+/// Returns a text for each check. Members on which it says the same share one.
+fn joined(checks: &[(&Member, &Check)]) -> Vec<String> {
+    let mut groups: Vec<(String, &Check, Vec<&str>)> = Vec::new();
+    for &(member, check) in checks {
+        let (says, name) = (text(&check.name, check), member.name.as_str());
+        match groups.iter_mut().find(|(other, ..)| *other == says) {
+            Some((.., names)) => names.push(name),
+            None => groups.push((says, check, vec![name])),
+        }
+    }
+    groups.into_iter().map(|(_, check, names)| text_at(&names.join(", "), check)).collect()
 }
 
 /// Adds all checks of all members, and the virtual addresses.
 pub(super) fn all(status: &Status, page: &mut Page) {
-    let checks = of_members(status, |_| true);
+    let checks = checks_of(&status.members).map(|(member, check)| text_at(&member.name, check));
+    let checks: Vec<_> = checks.collect();
     list("checks", if checks.is_empty() { vec!["none".to_owned()] } else { checks }, page);
     addresses(status, page);
 }
 
-fn of_members(status: &Status, is_shown: fn(&Check) -> bool) -> Vec<String> {
-    let all = status.members.iter().flat_map(|it| it.checks.iter().map(move |check| (it, check)));
-    let shown = all.filter(|(_, check)| is_shown(check));
-    shown
-        .map(|(member, check)| text(&format!("{} of {}", check.name, member.name), check))
-        .collect()
+fn checks_of<'s>(
+    members: impl IntoIterator<Item = &'s Member>,
+) -> impl Iterator<Item = (&'s Member, &'s Check)> {
+    members.into_iter().flat_map(|member| member.checks.iter().map(move |check| (member, check)))
+}
+
+fn text_at(members: &str, check: &Check) -> String {
+    text(&format!("{} of {members}", check.name), check)
 }
 
 /// Adds the checks of one member.
@@ -70,6 +102,8 @@ fn address(address: &VirtualAddress) -> String {
 
 #[cfg(test)]
 mod tests {
+    use control::model::Kind;
+
     use super::super::{in_detail, member, status};
     use super::*;
 
@@ -96,10 +130,47 @@ mod tests {
         let wanted = "
 checks   web of beta (run, weight -50) fails since 2026-09-21 14:13 UTC: curl:
          (7) Failed to connect
+         haproxy of beta (process) succeeds since 2026-09-21 14:13 UTC
 ";
         assert!(text.contains(wanted), "{text}");
         assert!(text.contains("priority 50 with its checks"), "{text}");
-        assert!(!text.contains("haproxy") && !text.contains("192.0.2.10"), "{text}");
+        assert!(!text.contains("192.0.2.10"), "{text}");
+    }
+
+    #[test]
+    fn servers_on_which_a_check_says_the_same_share_a_line() {
+        let mut all = ill();
+        all.members[1].checks.truncate(1);
+        all.members[0].checks = all.members[1].checks.clone();
+        all.members[2].checks = all.members[1].checks.clone();
+        all.members[2].checks[0].said = Some("up".to_owned());
+        let wanted = "
+checks   haproxy of alpha, beta (process) succeeds since 2026-09-21 14:13 UTC
+         haproxy of gamma (process) succeeds since 2026-09-21 14:13 UTC: up
+";
+        let text = status(&all, false);
+        assert!(text.contains(wanted), "{text}");
+        for member in &mut all.members {
+            member.checks.clear();
+        }
+        assert!(!status(&all, false).contains("\nchecks"));
+    }
+
+    #[test]
+    fn the_checks_of_a_thousand_observers_are_counted() {
+        let mut crowd = ill();
+        for number in 0..1_000 {
+            let mut observer = crowd.members[1].clone();
+            (observer.name, observer.kind) = (format!("observer-{number}"), Kind::Observer);
+            crowd.members.push(observer);
+        }
+        let text = status(&crowd, false);
+        assert!(
+            text.contains("haproxy of beta (") && text.contains("web of observer-4 "),
+            "{text}"
+        );
+        assert!(text.contains("1995 more on observers, 995 of them failing"), "{text}");
+        assert!(text.lines().count() < 50, "{text}");
     }
 
     #[test]
