@@ -1,11 +1,11 @@
 //! A network manager removes the virtual address of the boss, and bossd restores it at once. The
-//! clean-up removes it when no process of bossd is left.
+//! clean-up removes it when no process of bossd is left. `ip address` shows who has set it.
 
 use std::fs;
 
 use harness::{boot_ns, until};
-use network::{Neighbours, SHARED, address};
-use systemd::{Machine, Site};
+use network::{Neighbours, SHARED, SHARED6, address};
+use systemd::{Machine, Site, debian_13};
 
 use crate::possible;
 
@@ -90,6 +90,34 @@ fn a_virtual_address_that_systemd_networkd_removes_is_back_within_100_ms() {
     site.agree_on(&boss);
     site.judge(Some(&boss));
     all_killed(&site);
+}
+
+/// The `ip` of Debian 12 does not show it. The name comes from a file of the package.
+#[test]
+fn ip_of_debian_13_shows_that_boss_has_set_a_virtual_address() {
+    let Some((_, packages)) = possible() else { return };
+    let tree = match debian_13() {
+        Ok(tree) => tree,
+        Err(why) => {
+            let name = std::thread::current().name().unwrap_or("test").to_owned();
+            println!("SKIPPED {name}: {why}");
+            return;
+        }
+    };
+    let mut site = Site::configured_some(&tree, &packages, 1);
+    site.machine(0).done(&format!(
+        "printf '[[address]]\\naddress = [\"{SHARED}\", \"{SHARED6}\"]\\n' >>/etc/boss/cluster.toml"
+    ));
+    site.start(0);
+    let boss = site.boss();
+    let shown = |ip: &str| site.machine(0).done(&format!("ip -o address show to {ip}"));
+    for ip in [SHARED.to_string(), SHARED6.to_string()] {
+        let line = shown(&ip);
+        assert!(line.contains("proto boss"), "{ip}: {line}");
+    }
+    let own = shown(&address(0).to_string());
+    assert!(own.contains("eth0") && !own.contains("proto boss"), "{own}");
+    site.judge(Some(&boss));
 }
 
 /// Follows the advice in the status, which prevents further removals. Returns the number of times that
