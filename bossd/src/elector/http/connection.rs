@@ -42,7 +42,7 @@ const SMALL: usize = 1024;
 
 /// Why a connection ended early.
 #[derive(Debug, thiserror::Error)]
-pub enum End {
+pub enum EarlyEnd {
     #[error("the client left")]
     Left,
     #[error("the client was too slow")]
@@ -81,7 +81,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
     }
 
     /// Answers requests until the client or a limit ends the connection.
-    pub async fn serve(mut self, site: &Site, patience: &Patience) -> Result<(), End> {
+    pub async fn serve(mut self, site: &Site, patience: &Patience) -> Result<(), EarlyEnd> {
         let mut heads = Heads::default();
         for number in 1..=MOST_REQUESTS {
             patience.begin();
@@ -111,7 +111,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
     }
 
     /// Returns the next request, or why it is refused.
-    async fn next_request(&mut self, heads: &mut Heads) -> Result<Result<Request, Refusal>, End> {
+    async fn next_request(
+        &mut self,
+        heads: &mut Heads,
+    ) -> Result<Result<Request, Refusal>, EarlyEnd> {
         let Limits { idle, head, .. } = self.limits;
         // The client may have sent the next request, or a part of it, together with the last one.
         let mut has_begun = !heads.is_empty();
@@ -124,11 +127,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
                 Err(refusal) => return Ok(Err(refusal)),
             }
             let Ok(read) = timeout_at(deadline, self.stream.read(&mut chunk)).await else {
-                return if has_begun { Ok(Err(Refusal::Late)) } else { Err(End::Slow) };
+                return if has_begun { Ok(Err(Refusal::Late)) } else { Err(EarlyEnd::Slow) };
             };
             let bytes = chunk.get(..read?).unwrap_or_default();
             if bytes.is_empty() {
-                return Err(End::Left);
+                return Err(EarlyEnd::Left);
             }
             if !has_begun {
                 (has_begun, deadline) = (true, Instant::now() + head);
@@ -142,7 +145,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
         response: &Response,
         method: Method,
         stays: bool,
-    ) -> Result<(), End> {
+    ) -> Result<(), EarlyEnd> {
         let (mut head, body) = (response.head(stays).into_bytes(), response.body_for(method));
         if body.len() <= SMALL {
             head.extend_from_slice(body);
@@ -153,11 +156,11 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
     }
 
     /// Sends all bytes. A client that takes none of them for too long loses its connection.
-    pub async fn send(&mut self, mut bytes: &[u8]) -> Result<(), End> {
+    pub async fn send(&mut self, mut bytes: &[u8]) -> Result<(), EarlyEnd> {
         let stall = self.limits.stall;
         while !bytes.is_empty() {
             match within(stall, self.stream.write(bytes)).await? {
-                0 => return Err(End::Left),
+                0 => return Err(EarlyEnd::Left),
                 sent => bytes = bytes.get(sent..).unwrap_or_default(),
             }
         }
@@ -173,7 +176,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
 
     /// Ends the connection after the last response. If bytes of the client were unread, the kernel
     /// would discard what the client has not received yet.
-    async fn close(&mut self) -> Result<(), End> {
+    async fn close(&mut self) -> Result<(), EarlyEnd> {
         within(self.limits.stall, self.stream.shutdown()).await?;
         let until = Instant::now() + FAREWELL;
         let mut chunk = [0_u8; 2048];
@@ -186,10 +189,10 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
     }
 }
 
-/// Returns the result of `work`, or [`End::Slow`].
+/// Returns the result of `work`, or [`EarlyEnd::Slow`].
 pub async fn within<T>(
     limit: Duration,
     work: impl Future<Output = io::Result<T>>,
-) -> Result<T, End> {
-    Ok(timeout(limit, work).await.map_err(|_| End::Slow)??)
+) -> Result<T, EarlyEnd> {
+    Ok(timeout(limit, work).await.map_err(|_| EarlyEnd::Slow)??)
 }

@@ -6,7 +6,7 @@ use election::Span;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::{Instant, sleep};
 
-use super::connection::{Client, End};
+use super::connection::{Client, EarlyEnd};
 use super::site::Site;
 use crate::clock;
 
@@ -20,7 +20,7 @@ const PAUSE: Duration = Duration::from_secs(1);
 const QUIET: Duration = Duration::from_secs(15);
 
 /// Sends the status now, and again when it has changed. A slow client gets the latest one, not all.
-pub async fn tell<S>(client: &mut Client<S>, site: &Site) -> Result<(), End>
+pub async fn tell<S>(client: &mut Client<S>, site: &Site) -> Result<(), EarlyEnd>
 where
     S: AsyncRead + AsyncWrite + Unpin,
 {
@@ -43,7 +43,7 @@ where
 }
 
 /// JSON has no line breaks, so it is one line of data.
-async fn send_status<S>(client: &mut Client<S>, json: &[u8]) -> Result<(), End>
+async fn send_status<S>(client: &mut Client<S>, json: &[u8]) -> Result<(), EarlyEnd>
 where
     S: AsyncRead + AsyncWrite + Unpin,
 {

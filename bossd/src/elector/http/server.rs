@@ -14,7 +14,7 @@ use tokio_rustls::TlsAcceptor;
 use tracing::{debug, warn};
 
 use super::Sources;
-use super::connection::{Client, End, Limits, Patience};
+use super::connection::{Client, EarlyEnd, Limits, Patience};
 use super::site::Site;
 use super::tls::{self, Https};
 use crate::elector::allowance::Allowance;
@@ -123,7 +123,7 @@ async fn serve_client(
     limits: Limits,
     site: &Site,
     patience: &Patience,
-) -> Result<(), End> {
+) -> Result<(), EarlyEnd> {
     match acceptor {
         None => Client::new(stream, limits).serve(site, patience).await,
         Some(acceptor) => {

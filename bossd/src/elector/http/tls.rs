@@ -12,7 +12,7 @@ use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 use tracing::warn;
 
-use super::connection::{End, Limits, within};
+use super::connection::{EarlyEnd, Limits, within};
 use crate::journal;
 use crate::tls::TlsMaterial;
 
@@ -51,7 +51,7 @@ pub async fn accept(
     acceptor: &TlsAcceptor,
     stream: TcpStream,
     limits: Limits,
-) -> Result<TlsStream<TcpStream>, End> {
+) -> Result<TlsStream<TcpStream>, EarlyEnd> {
     within(limits.head, acceptor.accept(stream)).await
 }
 
