@@ -166,7 +166,7 @@ struct WorkerLife {
 
 /// Why a worker is not used any more.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum End {
+enum WorkerEnd {
     /// It has ended by itself, or was killed.
     Ended,
     /// It has sent nothing for too long.
@@ -215,11 +215,11 @@ impl WorkerLife {
                 self.orders.set(&worker);
                 self.attend(&mut worker).await
             }
-            None => End::Idle,
+            None => WorkerEnd::Idle,
         };
         self.orders.close();
         let pid = worker.pid.as_raw();
-        let status = self.meanwhile(worker.end(end == End::Hangs)).await;
+        let status = self.meanwhile(worker.end(end == WorkerEnd::Hangs)).await;
         self.orders.waited_for();
         let survivors = [
             (TasksOf::Boss, self.survivors.clone()),
@@ -228,14 +228,14 @@ impl WorkerLife {
         let spared = self.spared.clone();
         self.meanwhile(end_programs(pid, spared, survivors)).await;
         match end {
-            End::Ended => Some(text(status)),
-            End::Hangs => Some("did not answer and was killed".to_owned()),
-            End::Idle => None,
+            WorkerEnd::Ended => Some(text(status)),
+            WorkerEnd::Hangs => Some("did not answer and was killed".to_owned()),
+            WorkerEnd::Idle => None,
         }
     }
 
     /// Passes on what the worker says, and the changes of its job.
-    async fn attend(&mut self, worker: &mut WorkerProcess) -> End {
+    async fn attend(&mut self, worker: &mut WorkerProcess) -> WorkerEnd {
         let mut silent = 0;
         let mut stable = pin!(pause(STABLE));
         loop {
@@ -246,7 +246,7 @@ impl WorkerLife {
                     info!("the process that runs the checks works again");
                 }
                 message = worker.from.recv() => {
-                    let Some(message) = message else { return End::Ended };
+                    let Some(message) = message else { return WorkerEnd::Ended };
                     (silent, self.silent) = (0, 0);
                     if !matches!(message, FromWorker::Alive) {
                         let _ = self.news.send(WorkerNews::Said(message));
@@ -254,14 +254,14 @@ impl WorkerLife {
                 }
                 changed = self.job.changed() => {
                     let job = self.job.borrow_and_update().clone();
-                    let Some(job) = job.filter(|_| changed.is_ok()) else { return End::Idle };
+                    let Some(job) = job.filter(|_| changed.is_ok()) else { return WorkerEnd::Idle };
                     worker.to.send(job.message());
                 }
                 () = pause(self.turn) => {
                     silent += 1;
                     self.turn_passes();
                     if silent == TURNS {
-                        return End::Hangs;
+                        return WorkerEnd::Hangs;
                     }
                 }
             }
