@@ -11,7 +11,7 @@ use tracing::{info, warn};
 
 use super::Shared;
 use super::output::RunFollower;
-use super::schedule::{End, News, Next, Schedule};
+use super::schedule::{News, Next, Schedule, StopManner};
 use crate::clock;
 use crate::executor::runner::tree::orphans::ProgramTree;
 use crate::executor::runner::tree::{Spared, Watched};
@@ -110,7 +110,8 @@ impl Job {
             main = self.until(Schedule::main) => main,
         };
         let processes = ProgramTree::of(main);
-        let is_urgent = |schedule: &Schedule| (schedule.end() == Some(End::AtOnce)).then_some(());
+        let is_urgent =
+            |schedule: &Schedule| (schedule.end() == Some(StopManner::AtOnce)).then_some(());
         let mut ended = None;
         if self.look(is_urgent).is_none() {
             processes.terminate();

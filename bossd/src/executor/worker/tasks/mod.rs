@@ -25,7 +25,7 @@ use tokio::task::spawn_local;
 use self::change::change;
 use self::file::SavedFile;
 use self::job::Job;
-use self::schedule::{End, Schedule};
+use self::schedule::{Schedule, StopManner};
 use super::messages::{FromWorker, OwnRole, Role, ToWorker};
 use super::pause;
 use super::program::Program;
@@ -192,7 +192,7 @@ impl Shared {
     /// Ends the tasks of the boss or of a role, and reports when they are gone.
     fn end_tasks(self: &Rc<Self>, whose: TasksOf, epoch: u64, urgent: bool) {
         self.share_role();
-        let how = if urgent { End::AtOnce } else { End::InOrder };
+        let how = if urgent { StopManner::AtOnce } else { StopManner::InOrder };
         let jobs: Vec<_> = self.jobs.borrow().values().cloned().collect();
         for job in &jobs {
             job.update(|schedule| schedule.end_run_of(whose, how));

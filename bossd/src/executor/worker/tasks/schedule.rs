@@ -37,14 +37,14 @@ struct PresentRun {
     when: TaskTime,
     main: Option<u32>,
     /// How it must end, if it must.
-    end: Option<End>,
+    end: Option<StopManner>,
     /// Its processes that have survived SIGKILL.
     left: Vec<i32>,
 }
 
 /// How a run must end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum End {
+pub(super) enum StopManner {
     /// With SIGTERM, and some time to react.
     InOrder,
     AtOnce,
@@ -104,7 +104,7 @@ impl Schedule {
             schedule.is_removed = false;
         });
         if has_changed {
-            self.end_run(End::InOrder);
+            self.end_run(StopManner::InOrder);
             self.ended = None;
         }
         self.drop_void_change();
@@ -157,7 +157,7 @@ impl Schedule {
             (false, true) => self.ended = None,
             (true, false) => {
                 self.is_wanted = false;
-                self.end_run(End::InOrder);
+                self.end_run(StopManner::InOrder);
             }
             _ => {}
         }
@@ -220,14 +220,14 @@ impl Schedule {
         self.present.as_ref()?.main
     }
 
-    fn end_run(&mut self, how: End) {
+    fn end_run(&mut self, how: StopManner) {
         if let Some(run) = &mut self.present {
             run.end = run.end.max(Some(how));
         }
     }
 
     /// Ends the run if it is one of these tasks.
-    pub(super) fn end_run_of(&mut self, whose: TasksOf, how: End) {
+    pub(super) fn end_run_of(&mut self, whose: TasksOf, how: StopManner) {
         if self.is_of(whose) {
             self.end_run(how);
         }
@@ -239,7 +239,7 @@ impl Schedule {
     }
 
     /// Returns how the run must end, if it must.
-    pub(super) fn end(&self) -> Option<End> {
+    pub(super) fn end(&self) -> Option<StopManner> {
         self.present.as_ref()?.end
     }
 
