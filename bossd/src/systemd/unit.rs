@@ -87,7 +87,7 @@ struct UnitState {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum End {
+pub enum UnitExit {
     /// It exited with this status.
     Exited(i32),
     /// It was killed by this signal.
@@ -112,7 +112,7 @@ impl UnitWatch {
 
     /// How the main process ended, as far as systemd has reported. Other processes of the unit may
     /// still run.
-    pub fn end(&self) -> End {
+    pub fn end(&self) -> UnitExit {
         self.known.end()
     }
 
@@ -162,11 +162,11 @@ impl UnitState {
         }
     }
 
-    fn end(&self) -> End {
+    fn end(&self) -> UnitExit {
         match self.code {
-            1 => End::Exited(self.status),
-            2 | 3 => End::Signalled(self.status),
-            _ => End::Unknown,
+            1 => UnitExit::Exited(self.status),
+            2 | 3 => UnitExit::Signalled(self.status),
+            _ => UnitExit::Unknown,
         }
     }
 }
@@ -209,7 +209,7 @@ mod tests {
         assert!(!known.over, "others of it may be left");
         known.learn(&values(&[("ActiveState", "failed".into())]));
         assert!(known.over);
-        assert_eq!(known.end(), End::Exited(3));
+        assert_eq!(known.end(), UnitExit::Exited(3));
     }
 
     #[test]
@@ -220,8 +220,8 @@ mod tests {
         known.learn(&values(&[("ActiveState", "activating".into())]));
         known.learn(&values(&[("ActiveState", "inactive".into())]));
         assert!(known.over);
-        assert_eq!(known.end(), End::Unknown);
+        assert_eq!(known.end(), UnitExit::Unknown);
         known.learn(&values(&[("ExecMainCode", 2_i32.into()), ("ExecMainStatus", 9_i32.into())]));
-        assert_eq!(known.end(), End::Signalled(9));
+        assert_eq!(known.end(), UnitExit::Signalled(9));
     }
 }

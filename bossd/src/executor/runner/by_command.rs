@@ -17,7 +17,7 @@ use tokio::process::Command;
 use super::gate;
 use super::tree::{Spared, Watched};
 use crate::clock;
-use crate::systemd::unit::{End, Transient};
+use crate::systemd::unit::{Transient, UnitExit};
 
 /// A unit whose process waits at its gate.
 pub(super) struct StartedUnit {
@@ -135,7 +135,7 @@ pub(crate) fn ends_whole(most: Span) -> Vec<String> {
 
 /// Returns how the unit ended after its process has gone. A failed unit stays listed until systemd
 /// is told to [`forget`](super::forget) it.
-pub(super) async fn end(unit: &str, spared: &Spared, patience: Span) -> End {
+pub(super) async fn end(unit: &str, spared: &Spared, patience: Span) -> UnitExit {
     let asked = async {
         let show = ["show", "--property=LoadState,ActiveState,ExecMainCode,ExecMainStatus", unit];
         loop {
@@ -150,24 +150,24 @@ pub(super) async fn end(unit: &str, spared: &Spared, patience: Span) -> End {
     tokio::select! {
         biased;
         end = asked => end,
-        _ = clock::pause(patience) => End::Unknown,
+        _ = clock::pause(patience) => UnitExit::Unknown,
     }
 }
 
 /// Parses the output of `systemctl show`. Returns `None` while the unit is active. systemd forgets
 /// a unit at once if it has succeeded.
-fn parse_end(output: &str) -> Option<End> {
+fn parse_end(output: &str) -> Option<UnitExit> {
     let value = |name: &str| {
         output.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix('=').map(str::trim))
     };
     if value("LoadState") == Some("not-found") {
-        return Some(End::Exited(0));
+        return Some(UnitExit::Exited(0));
     }
     let (code, status) = (value("ExecMainCode")?, value("ExecMainStatus")?.parse().ok()?);
     match (value("ActiveState")?, code) {
-        ("inactive" | "failed", "1") => Some(End::Exited(status)),
-        ("inactive" | "failed", "2" | "3") => Some(End::Signalled(status)),
-        ("failed", _) => Some(End::Unknown),
+        ("inactive" | "failed", "1") => Some(UnitExit::Exited(status)),
+        ("inactive" | "failed", "2" | "3") => Some(UnitExit::Signalled(status)),
+        ("failed", _) => Some(UnitExit::Unknown),
         _ => None,
     }
 }
@@ -214,10 +214,10 @@ mod tests {
                  ExecMainStatus={status}\n"
             ))
         };
-        assert_eq!(said("not-found", "inactive", 0, 0), Some(End::Exited(0)));
-        assert_eq!(said("loaded", "failed", 1, 3), Some(End::Exited(3)));
-        assert_eq!(said("loaded", "failed", 2, 9), Some(End::Signalled(9)));
-        assert_eq!(said("loaded", "failed", 0, 0), Some(End::Unknown));
+        assert_eq!(said("not-found", "inactive", 0, 0), Some(UnitExit::Exited(0)));
+        assert_eq!(said("loaded", "failed", 1, 3), Some(UnitExit::Exited(3)));
+        assert_eq!(said("loaded", "failed", 2, 9), Some(UnitExit::Signalled(9)));
+        assert_eq!(said("loaded", "failed", 0, 0), Some(UnitExit::Unknown));
         assert_eq!(said("loaded", "activating", 0, 0), None);
         assert_eq!(said("loaded", "deactivating", 1, 0), None);
         assert_eq!(parse_end(""), None, "nobody has answered");

@@ -35,7 +35,7 @@ use crate::executor::transition::outcome::{Cut, HookOutcome};
 use crate::hooks::plan::{Call, HookEvent};
 use crate::journal;
 use crate::systemd::bus::Bus;
-use crate::systemd::unit::End;
+use crate::systemd::unit::UnitExit;
 use start::{AtGate, EndSource};
 
 /// Starts hooks with systemd.
@@ -241,13 +241,13 @@ impl Systemd {
         let report = async {
             ended(&mut end_source, &process, grace).await;
             match &end_source {
-                EndSource::Bus(_) => End::Unknown,
+                EndSource::Bus(_) => UnitExit::Unknown,
                 EndSource::Command => by_command::end(unit, &self.spared, grace).await,
             }
         };
         let (cut, by_command) = tokio::select! {
             end = report => (None, end),
-            cut = cut => (Some(cut), End::Unknown),
+            cut = cut => (Some(cut), UnitExit::Unknown),
             never = output.pump_for_ever() => match never {},
         };
         let end = match &end_source {
@@ -261,7 +261,7 @@ impl Systemd {
         };
         let nothing_is_left = match &end_source {
             EndSource::Bus(watch) => watch.is_over(),
-            EndSource::Command => cut.is_none() && end != End::Unknown,
+            EndSource::Command => cut.is_none() && end != UnitExit::Unknown,
         };
         let left = if nothing_is_left {
             Vec::new()
@@ -271,14 +271,14 @@ impl Systemd {
         let refusal = output.drain().await;
         match (cut, end) {
             (Some(cut), _) => UnitAttempt::Over(HookOutcome::Killed(cut), left),
-            (None, End::Exited(0)) => UnitAttempt::Over(HookOutcome::Done, left),
-            (None, End::Exited(status)) => {
+            (None, UnitExit::Exited(0)) => UnitAttempt::Over(HookOutcome::Done, left),
+            (None, UnitExit::Exited(status)) => {
                 UnitAttempt::Over(HookOutcome::Exited(status).or_refused(refusal), left)
             }
-            (None, End::Signalled(signal)) => {
+            (None, UnitExit::Signalled(signal)) => {
                 UnitAttempt::Over(HookOutcome::Signalled(signal), left)
             }
-            (None, End::Unknown) => {
+            (None, UnitExit::Unknown) => {
                 if let EndSource::Bus(_) = end_source {
                     self.bus.failed();
                 }

@@ -13,7 +13,7 @@ use crate::executor::runner::tree::Watched;
 use crate::executor::runner::{by_command, gate};
 use crate::hooks::plan::Call;
 use crate::systemd::bus::{BUS, BusError, within};
-use crate::systemd::unit::{End, Transient, UnitWatch};
+use crate::systemd::unit::{Transient, UnitExit, UnitWatch};
 
 /// How the end of a unit is learned.
 pub(super) enum EndSource {
@@ -122,15 +122,15 @@ impl EndSource {
     }
 }
 
-fn not_at_gate(end: Option<End>) -> zbus::Error {
+fn not_at_gate(end: Option<UnitExit>) -> zbus::Error {
     zbus::Error::Failure(match end {
-        Some(End::Exited(status)) => {
+        Some(UnitExit::Exited(status)) => {
             format!("its unit ended before the hook started, status {status} (systemd.exec(5))")
         }
-        Some(End::Signalled(signal)) => {
+        Some(UnitExit::Signalled(signal)) => {
             format!("its unit died of signal {signal} before the hook started")
         }
-        Some(End::Unknown) => "its unit ended before the hook started".to_owned(),
+        Some(UnitExit::Unknown) => "its unit ended before the hook started".to_owned(),
         None => "the connection was lost".to_owned(),
     })
 }
