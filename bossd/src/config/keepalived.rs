@@ -22,7 +22,7 @@ pub struct KeepalivedConfig {
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct KeepalivedSection {
-    pub subject: Subject,
+    pub subject: InstanceOrGroup,
     /// Ends the names of everything that this section calls. Empty for the first one.
     pub suffix: String,
     /// The user of the scripts that have none themselves; `None` for the user of bossd.
@@ -47,7 +47,7 @@ pub struct KeepalivedSection {
 
 /// What the general script and the pipe are told about: an instance or a group of keepalived.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Subject {
+pub struct InstanceOrGroup {
     pub is_group: bool,
     pub name: String,
 }
@@ -97,7 +97,7 @@ impl TaskConfig {
     }
 }
 
-impl Subject {
+impl InstanceOrGroup {
     /// Returns the word that keepalived has for it.
     pub const fn kind(&self) -> &'static str {
         if self.is_group { "GROUP" } else { "INSTANCE" }
@@ -185,7 +185,11 @@ fn check_section(
     }
 }
 
-fn check_subject(table: &Table<'_>, cluster: Option<&str>, problems: &mut Problems<'_>) -> Subject {
+fn check_subject(
+    table: &Table<'_>,
+    cluster: Option<&str>,
+    problems: &mut Problems<'_>,
+) -> InstanceOrGroup {
     let instance = table.string("instance", parse_subject, problems);
     let group = table.string("group", parse_subject, problems);
     if let (Some(_), Some(at)) = (table.value("instance"), table.place_of("group")) {
@@ -195,7 +199,7 @@ fn check_subject(table: &Table<'_>, cluster: Option<&str>, problems: &mut Proble
     }
     let is_group = group.is_some();
     let given = group.or(instance).map(|given| given.value);
-    Subject { is_group, name: given.or(cluster).unwrap_or_default().to_owned() }
+    InstanceOrGroup { is_group, name: given.or(cluster).unwrap_or_default().to_owned() }
 }
 
 fn parse_subject(text: &str) -> Result<&str, Mistake> {

@@ -56,7 +56,7 @@ pub use discovery::DnsName;
 pub use error::{ConfigError, Place, Problem};
 pub use file::place_of;
 pub use health::{CheckConfig, CheckKind};
-pub use keepalived::{KeepalivedConfig, KeepalivedSection, Subject};
+pub use keepalived::{InstanceOrGroup, KeepalivedConfig, KeepalivedSection};
 pub use keys::{SECTIONS, Scope, Section};
 pub use places::file_of_instance;
 pub use report::{present_members, report};

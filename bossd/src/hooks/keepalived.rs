@@ -177,7 +177,7 @@ fn judge(script: &Script) -> Result<(), Distrust> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::Subject;
+    use crate::config::InstanceOrGroup;
 
     fn script(name: &str, arguments: &[&str]) -> Script {
         let (name, path) = (name.to_owned(), format!("/etc/keepalived/{name}").into());
@@ -185,8 +185,8 @@ mod tests {
         Script { name, path, arguments, user: None }
     }
 
-    fn subject(name: &str, is_group: bool) -> Subject {
-        Subject { is_group, name: name.to_owned() }
+    fn subject(name: &str, is_group: bool) -> InstanceOrGroup {
+        InstanceOrGroup { is_group, name: name.to_owned() }
     }
 
     fn words(hooks: Vec<Hook>) -> Vec<String> {
