@@ -23,7 +23,7 @@ use super::votes::advice;
 pub fn explain(picture: &Picture, now: Moment, name: &str) -> Option<Explanation> {
     let status = present(picture.status(), now);
     let member = status.member(name)?;
-    let about = Subject { status: &status, snapshot: &picture.snapshot, member };
+    let about = ExplainedNode { status: &status, snapshot: &picture.snapshot, member };
     let boss = about.acts();
     let history = picture.history();
     let mut grounds = about.grounds(&history);
@@ -45,7 +45,7 @@ pub fn explain(picture: &Picture, now: Moment, name: &str) -> Option<Explanation
 }
 
 /// The node to explain, as seen by the node that was asked.
-struct Subject<'a> {
+struct ExplainedNode<'a> {
     status: &'a Status,
     snapshot: &'a Snapshot,
     member: &'a Member,
@@ -56,7 +56,7 @@ fn ground(about: About, rule: &str, holds: Option<bool>, text: impl Into<String>
     Ground { about, rule, holds, text: text.into() }
 }
 
-impl Subject<'_> {
+impl ExplainedNode<'_> {
     fn name(&self) -> &str {
         &self.member.name
     }

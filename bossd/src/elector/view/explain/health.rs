@@ -5,10 +5,10 @@ use control::history::History;
 use control::model::CheckState;
 use election::{Span, WhenAllFail};
 
-use super::{Subject, ground};
+use super::{ExplainedNode, ground};
 use crate::elector::view::checks::of_it;
 
-impl Subject<'_> {
+impl ExplainedNode<'_> {
     /// Returns a reason for each check that does not succeed, and for a hold-off that follows from one.
     pub(super) fn checks(&self) -> Vec<Ground> {
         let mut found = Vec::new();

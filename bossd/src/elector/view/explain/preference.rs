@@ -4,17 +4,17 @@ use control::explanation::{About, Ground};
 use control::model::Member;
 use election::{Condition, Criterion, Failback, NodeId, Span, ranking_by_health};
 
-use super::{Subject, ground};
+use super::{ExplainedNode, ground};
 use crate::elector::view::checks::health;
 
-impl Subject<'_> {
+impl ExplainedNode<'_> {
     /// Returns the nodes that could be boss as far as is known here, in the order of preference.
     /// Those whose checks fail are the last.
     pub(super) fn order(&self) -> Vec<&NodeId> {
         let state = &self.snapshot.state;
         ranking_by_health(&state.members, &state.policy.prefer, |name, _| {
             let member = self.status.member(name.as_str())?;
-            Subject { member, ..*self }.obstacle().is_none().then(|| health(member))
+            ExplainedNode { member, ..*self }.obstacle().is_none().then(|| health(member))
         })
     }
 

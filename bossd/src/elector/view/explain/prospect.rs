@@ -2,9 +2,9 @@
 
 use election::{Timing, WhenAllFail};
 
-use super::Subject;
+use super::ExplainedNode;
 
-pub(super) fn if_lost(about: &Subject<'_>) -> String {
+pub(super) fn if_lost(about: &ExplainedNode<'_>) -> String {
     let status = about.status;
     let boss = status.boss.as_ref().map(|boss| boss.node.as_str());
     let if_it_died = match boss {

@@ -3,12 +3,12 @@
 use control::history::History;
 use control::model::Role;
 
-use super::Subject;
+use super::ExplainedNode;
 use crate::clock::utc;
 use crate::elector::view::member_log::ROLE;
 use crate::elector::view::roles::{obstacle, waits_for};
 
-impl Subject<'_> {
+impl ExplainedNode<'_> {
     /// Returns one sentence, or `None` if the cluster has no roles.
     pub(super) fn role(&self, history: &History) -> Option<String> {
         let name = self.name();

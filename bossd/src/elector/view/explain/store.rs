@@ -5,11 +5,11 @@ use control::explanation::{About, Ground};
 use control::model::{StorePromise, StoreStatus};
 use election::Span;
 
-use super::{Subject, ground};
+use super::{ExplainedNode, ground};
 use crate::elector::view::store;
 
 /// Returns the reasons: why the node has no vote of the record, or that it leads by it.
-pub(super) fn grounds(about: &Subject<'_>) -> Vec<Ground> {
+pub(super) fn grounds(about: &ExplainedNode<'_>) -> Vec<Ground> {
     let Some((member, store)) = store::of(about.status).filter(|_| about.is_me()) else {
         return Vec::new();
     };
@@ -24,7 +24,7 @@ pub(super) fn grounds(about: &Subject<'_>) -> Vec<Ground> {
     found
 }
 
-fn promise(about: &Subject<'_>, tie: &str, store: &StoreStatus) -> Option<Ground> {
+fn promise(about: &ExplainedNode<'_>, tie: &str, store: &StoreStatus) -> Option<Ground> {
     let StorePromise { to, renewed_ms, left_ms } = store.promise.as_ref()?;
     let (renewed, left) = (Span::from_millis(*renewed_ms), Span::from_millis(*left_ms));
     if *to == about.name() {

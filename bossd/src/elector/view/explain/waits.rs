@@ -5,10 +5,10 @@ use control::explanation::{About, Ground};
 use control::model::Phase;
 use election::{Claim, Span, Timing, Wait};
 
-use super::{Subject, ground};
+use super::{ExplainedNode, ground};
 
 /// Returns the reasons. Only the node itself knows most of them.
-pub(super) fn grounds(about: &Subject<'_>) -> Vec<Ground> {
+pub(super) fn grounds(about: &ExplainedNode<'_>) -> Vec<Ground> {
     let mut found = Vec::new();
     if !about.is_me() {
         if about.leads() && !about.acts() {
@@ -54,7 +54,7 @@ pub(super) fn grounds(about: &Subject<'_>) -> Vec<Ground> {
 
 /// Explains what a leader waits for. A leader checks the rules in this order and stops at the first
 /// that is not met.
-fn waiting(about: &Subject<'_>) -> Vec<Ground> {
+fn waiting(about: &ExplainedNode<'_>) -> Vec<Ground> {
     let waits = about.snapshot.waits_for;
     let at = match waits {
         Some(Wait::Paused | Wait::Ineligible | Wait::Spent) => 0,
@@ -112,7 +112,7 @@ fn waiting(about: &Subject<'_>) -> Vec<Ground> {
     found
 }
 
-fn window(about: &Subject<'_>) -> String {
+fn window(about: &ExplainedNode<'_>) -> String {
     match about.snapshot.waits_for {
         Some(Wait::Executor) => {
             "its own executor may still have active effects of an earlier epoch".to_owned()
@@ -126,7 +126,7 @@ fn window(about: &Subject<'_>) -> String {
 }
 
 /// Describes which node's effects may be active, and how long a successor waits because of it.
-fn claim(about: &Subject<'_>) -> String {
+fn claim(about: &ExplainedNode<'_>) -> String {
     let state = &about.snapshot.state;
     match &state.claim {
         Claim::None => "no node has a claim: a successor would not wait".to_owned(),

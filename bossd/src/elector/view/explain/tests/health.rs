@@ -100,7 +100,7 @@ fn both_nodes_are_told_which_check_has_moved_the_job() {
     let moved = |name: &str| {
         let status = picture.status();
         let member = status.member(name).expect("a member");
-        Subject { status, snapshot: &picture.snapshot, member }.moved(&history)
+        ExplainedNode { status, snapshot: &picture.snapshot, member }.moved(&history)
     };
     let alpha = moved("alpha").expect("it is boss");
     assert_eq!((alpha.holds, alpha.rule.as_deref()), (Some(true), Some("H4")));
