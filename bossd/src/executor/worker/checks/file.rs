@@ -18,7 +18,7 @@ use nix::sys::inotify::{AddWatchFlags, InitFlags, Inotify, InotifyEvent, WatchDe
 use super::super::pause;
 use super::super::program::one_line;
 use super::waits::{OnThread, Readable};
-use super::{Look, Subject};
+use super::{CheckSource, Look};
 
 pub(super) struct WatchedFile {
     path: PathBuf,
@@ -52,7 +52,7 @@ impl WatchedFile {
     }
 }
 
-impl Subject for WatchedFile {
+impl CheckSource for WatchedFile {
     async fn look(&mut self) -> Look {
         let inotify = self.events.as_ref().map(|events| events.inotify.clone());
         let (path, before) = (self.path.clone(), self.place.clone());

@@ -52,7 +52,7 @@ struct RunningCheck {
 }
 
 /// Something that tells when it may have changed.
-trait Subject {
+trait CheckSource {
     async fn look(&mut self) -> Look;
 
     /// Waits until it is time for another look. Can be cancelled without a loss.
@@ -128,7 +128,7 @@ async fn watch_events(check: &CheckConfig, systemd: Rc<Systemd>, reporter: Repor
 }
 
 /// Looks after each event, and again while the state is in doubt.
-async fn attend(mut subject: impl Subject, mut reporter: Reporter) {
+async fn attend(mut subject: impl CheckSource, mut reporter: Reporter) {
     loop {
         let look = subject.look().await;
         reporter.take_event(look);

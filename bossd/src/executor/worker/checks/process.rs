@@ -16,7 +16,7 @@ use tracing::debug;
 
 use super::super::pause;
 use super::waits::{OnThread, Readable};
-use super::{Look, Subject};
+use super::{CheckSource, Look};
 use crate::clock;
 use crate::executor::runner::tree::Watched;
 use events::{Listener, ProcessEvents};
@@ -57,7 +57,7 @@ impl Processes {
     }
 }
 
-impl Subject for Processes {
+impl CheckSource for Processes {
     async fn look(&mut self) -> Look {
         if !self.alive.is_empty() {
             return Ok(None);

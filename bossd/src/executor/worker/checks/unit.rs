@@ -6,7 +6,7 @@ use election::Span;
 use tokio::sync::Mutex;
 
 use super::super::pause;
-use super::{Look, Subject};
+use super::{CheckSource, Look};
 use crate::systemd::active::ActiveState;
 use crate::systemd::bus::{Bus, BusError, within};
 
@@ -51,7 +51,7 @@ impl Unit {
     }
 }
 
-impl Subject for Unit {
+impl CheckSource for Unit {
     async fn look(&mut self) -> Look {
         let active = match self.active.take() {
             Some(active) => active,
