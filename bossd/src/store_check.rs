@@ -28,7 +28,7 @@ use crate::sysexits;
 /// Checks the store of the configuration with cluster.toml at `path`, or the one that `how` names.
 /// Returns the exit status.
 pub fn run(path: &Path, how: &StoreChecking) -> u8 {
-    let mut subject = match Subject::find(path, how) {
+    let mut subject = match CheckedStore::find(path, how) {
         Ok(subject) => subject,
         Err(why) => return refuse(&why, sysexits::CONFIG),
     };
@@ -48,7 +48,7 @@ fn refuse(why: &str, status: u8) -> u8 {
 }
 
 /// What is checked.
-struct Subject {
+struct CheckedStore {
     /// The address of the record, as the operator wrote it.
     address: String,
     place: Place,
@@ -61,7 +61,7 @@ struct Subject {
     timing: Timing,
 }
 
-impl Subject {
+impl CheckedStore {
     fn find(path: &Path, how: &StoreChecking) -> Result<Self, String> {
         let is_early = how.address.is_some() && !path.exists();
         let config = if how.credentials.is_some() || is_early {
