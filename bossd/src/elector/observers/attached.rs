@@ -37,7 +37,7 @@ impl ObserverList {
 
 /// The list that others see. It changes at most once a second.
 #[derive(Debug, Clone, Default)]
-pub struct Told {
+pub struct PublishedList {
     pub list: Arc<ObserverList>,
     /// The same, encoded. `None` if there is no observer.
     pub bytes: Option<Arc<[u8]>>,
@@ -46,7 +46,7 @@ pub struct Told {
 #[derive(Debug, Default)]
 pub struct Attached {
     present: Mutex<Present>,
-    told: Mutex<Told>,
+    told: Mutex<PublishedList>,
 }
 
 #[derive(Debug, Default)]
@@ -99,11 +99,11 @@ impl Attached {
         let bytes = (after > 0).then(|| Arc::from(to_bytes(&list)));
         let mut told = lock(&self.told);
         let before = told.list.attached;
-        *told = Told { list: Arc::new(list), bytes };
+        *told = PublishedList { list: Arc::new(list), bytes };
         Some((before, after))
     }
 
-    pub fn told(&self) -> Told {
+    pub fn told(&self) -> PublishedList {
         lock(&self.told).clone()
     }
 }
@@ -201,7 +201,7 @@ mod tests {
             attached.add(&name, report(true, Some(&"ä".repeat(1_000))));
         }
         assert_eq!(attached.tell(), Some((0, 4_000)));
-        let Told { list, bytes } = attached.told();
+        let PublishedList { list, bytes } = attached.told();
         let health = Health { observers: bytes, ..Health::default() };
         let (read, _) = Health::of_body(&health.to_body(Vec::new())).expect("valid");
         let read = ObserverList::of_bytes(&read.observers.expect("there are some")).expect("valid");
