@@ -74,13 +74,13 @@ pub struct Editor {
     state_at: Moment,
     presence_at: Moment,
     /// What was last told about the members, without the times.
-    presence: Option<Told>,
+    presence: Option<AbsencesAndAlarms>,
     /// The latest messages of the last picture.
     heard: Vec<(u64, u64)>,
 }
 
 /// The members that are absent, and whether they left in order; and the problems.
-type Told = (Vec<(String, bool)>, Vec<(String, HealthAlarm)>);
+type AbsencesAndAlarms = (Vec<(String, bool)>, Vec<(String, HealthAlarm)>);
 
 impl Default for Editor {
     fn default() -> Self {
@@ -209,7 +209,7 @@ fn passed_on(kind: u16, envelope: &Envelope) -> Frame {
     wire::frame(kind, &PassedOn { node, incarnation, body: encode(envelope).body })
 }
 
-fn presence(status: &Status) -> (Told, PresenceReport) {
+fn presence(status: &Status) -> (AbsencesAndAlarms, PresenceReport) {
     let absent = status.members.iter().filter(|it| it.presence != Some(Presence::Connected));
     let absent: Vec<_> = absent
         .map(|member| Absence {
