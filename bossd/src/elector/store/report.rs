@@ -11,7 +11,7 @@ const PATIENCE: Span = Span::from_secs(3);
 
 /// What was logged.
 #[derive(Default)]
-pub(super) struct Told {
+pub(super) struct LoggedState {
     /// Since when the record cannot be used.
     since: Option<Moment>,
     is_lost: bool,
@@ -25,7 +25,7 @@ enum Change {
     Back,
 }
 
-impl Told {
+impl LoggedState {
     pub(super) fn tell(&mut self, now: Moment, store: &NodeId, facts: &StoreFacts) {
         let StoreFacts { view, unfit, checked_s: _ } = facts;
         if let Some(why) = unfit.as_ref().filter(|_| self.unfit != *unfit) {
@@ -72,7 +72,7 @@ mod tests {
 
     #[test]
     fn only_a_lasting_trouble_is_logged_once_and_so_is_its_end() {
-        let mut told = Told::default();
+        let mut told = LoggedState::default();
         let mut look = |seconds, has_trouble| {
             told.look(Moment::default().plus(Span::from_secs(seconds)), has_trouble)
         };

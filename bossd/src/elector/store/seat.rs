@@ -3,7 +3,7 @@
 use election::{Moment, Node, NodeId, Proxy, StoreAnswer, StoreView};
 
 use super::fitness::Fitness;
-use super::report::Told;
+use super::report::LoggedState;
 use super::thread::StoreResult;
 use crate::clock;
 use crate::elector::view::store::StoreFacts;
@@ -17,7 +17,7 @@ pub(super) struct Seat {
     pub(super) fitness: Fitness,
     /// The last answer showed no record that has a vote.
     pub(super) is_unborn: bool,
-    told: Told,
+    told: LoggedState,
 }
 
 impl Seat {
@@ -29,7 +29,7 @@ impl Seat {
             proxy: None,
             fitness: Fitness::new(),
             is_unborn: false,
-            told: Told::default(),
+            told: LoggedState::default(),
         }
     }
 
