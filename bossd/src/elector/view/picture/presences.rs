@@ -16,12 +16,12 @@ use crate::elector::peers::presence::Absence;
 pub(super) struct Presences {
     /// Members that have left in order and have not connected since.
     left: BTreeSet<NodeId>,
-    told: Option<Told>,
+    told: Option<LeaderReport>,
 }
 
 /// The last report of a leader.
 #[derive(Clone)]
-struct Told {
+struct LeaderReport {
     leader: NodeId,
     /// That leader is still connected.
     is_current: bool,
@@ -71,7 +71,8 @@ impl Presences {
     /// Handles the report of a leader.
     pub(super) fn learn(&mut self, now: Moment, leader: NodeId, absent: Vec<Absence>) {
         let absent = absent.into_iter().map(|absence| (absence.name.clone(), absence)).collect();
-        self.told = Some(Told { leader, is_current: true, at: now, absent: Arc::new(absent) });
+        self.told =
+            Some(LeaderReport { leader, is_current: true, at: now, absent: Arc::new(absent) });
     }
 
     /// Forgets nodes that are no members any more.
