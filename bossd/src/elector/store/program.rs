@@ -9,14 +9,14 @@ use crate::ipc::store::{ProgramCall, ProgramOutput, ProgramVerb, object_in};
 /// Has the worker call the program.
 pub(in crate::elector) type Programs = ExecutorOrders<ProgramCall, ProgramOutput, ()>;
 
-pub(super) struct Program {
+pub(super) struct ProgramStore {
     pub(super) address: String,
     /// What is added to the key of the record, for an object beside it.
     pub(super) beside: Option<String>,
     pub(super) programs: Programs,
 }
 
-impl Program {
+impl ProgramStore {
     async fn call(&self, verb: ProgramVerb) -> Result<ProgramOutput, Failure> {
         let (address, beside) = (self.address.clone(), self.beside.clone());
         let late = |patience: Span| format!("it has not answered within {patience}");
@@ -25,7 +25,7 @@ impl Program {
     }
 }
 
-impl Store for Program {
+impl Store for ProgramStore {
     async fn read(&self) -> Result<Option<Object>, Failure> {
         self.call(ProgramVerb::Read).await?.map(object).transpose()
     }
@@ -48,7 +48,7 @@ fn object(output: Vec<u8>) -> Result<Object, Failure> {
 mod tests {
     use super::*;
 
-    fn program(answer: Result<ProgramOutput, String>) -> Program {
+    fn program(answer: Result<ProgramOutput, String>) -> ProgramStore {
         let waiting = std::sync::Arc::new(std::sync::OnceLock::<Programs>::new());
         let answers = std::sync::Arc::clone(&waiting);
         let programs = Programs::new(move |ask, _| {
@@ -56,7 +56,7 @@ mod tests {
             true
         });
         assert!(waiting.set(programs.clone()).is_ok());
-        Program { address: "run:/usr/bin/store web".to_owned(), beside: None, programs }
+        ProgramStore { address: "run:/usr/bin/store web".to_owned(), beside: None, programs }
     }
 
     #[tokio::test]

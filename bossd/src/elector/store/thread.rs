@@ -14,7 +14,7 @@ use tokio::task::{LocalSet, spawn_blocking, spawn_local};
 use tracing::info;
 
 use super::fitness::{self, FILE, Verdict};
-use super::program::{Program, Programs};
+use super::program::{ProgramStore, Programs};
 use crate::clock;
 use crate::elector::look_ups::LookUps;
 use crate::ipc::store::StoreFiles;
@@ -209,7 +209,7 @@ async fn ask(
 /// An object in the store.
 enum StoreObject {
     Remote(Rc<Remote>),
-    Program(Program),
+    Program(ProgramStore),
 }
 
 impl StoreObject {
@@ -218,7 +218,7 @@ impl StoreObject {
         let place = Place::parse(address)?;
         if place.program().is_some() {
             let (address, beside) = (address.clone(), beside.map(str::to_owned));
-            return Ok(Self::Program(Program {
+            return Ok(Self::Program(ProgramStore {
                 address,
                 beside,
                 programs: helpers.programs.clone(),
