@@ -16,7 +16,7 @@ use super::groups::HookGroups;
 use super::output::{LastLines, Output, Pipes};
 use super::own_gate::{OwnGate, OwnGates};
 use super::processes::HookProcesses;
-use super::program::Program;
+use super::program::HookProgram;
 use super::tree::{Bystanders, Spared};
 use crate::executor::transition::outcome::{Cut, HookOutcome};
 use crate::hooks::plan::{Call, HookEvent};
@@ -85,7 +85,7 @@ impl Direct {
     pub(super) async fn run_to_end(
         &self,
         call: &Call,
-        program: &Program,
+        program: &HookProgram,
         may_begin: &mut dyn FnMut() -> bool,
         cut: Pin<&mut impl Future<Output = Cut>>,
         last_lines: &LastLines,
@@ -104,7 +104,7 @@ impl Direct {
     async fn run_main(
         &self,
         call: &Call,
-        program: &Program,
+        program: &HookProgram,
         may_begin: &mut dyn FnMut() -> bool,
         mut cut: Pin<&mut impl Future<Output = Cut>>,
         last_lines: &LastLines,

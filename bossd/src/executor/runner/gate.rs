@@ -27,7 +27,7 @@ use nix::unistd::execve;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncRead, AsyncReadExt};
 
-use super::program::Program;
+use super::program::HookProgram;
 use crate::hooks::kept::start;
 use crate::hooks::plan::Call;
 use crate::hooks::startable;
@@ -195,7 +195,7 @@ impl HookCommand {
 }
 
 /// Returns what a gate that bossd starts itself reads first: its call.
-pub(super) fn encode(call: &Call, program: &Program) -> io::Result<Vec<u8>> {
+pub(super) fn encode(call: &Call, program: &HookProgram) -> io::Result<Vec<u8>> {
     let environment = call.env.iter().map(|(name, value)| (name.into(), value.into()));
     let command = HookCommand {
         program: program.path.clone().into(),
@@ -232,7 +232,7 @@ pub(super) fn explain(error: &io::Error) -> String {
 }
 
 /// Returns the arguments for the gate of a unit.
-pub(super) fn arguments(call: &Call, program: &Program) -> Vec<String> {
+pub(super) fn arguments(call: &Call, program: &HookProgram) -> Vec<String> {
     let text = |path: &Path| path.to_string_lossy().into_owned();
     let words = match &program.copy_of {
         Some(own) => vec![OF_COPY.to_owned(), text(own), text(&program.path)],
@@ -259,7 +259,7 @@ mod tests {
     #[test]
     fn a_gate_reads_exactly_one_call_and_refuses_an_incomplete_one() {
         let call = call_of("10-a");
-        let program = Program {
+        let program = HookProgram {
             path: "/run/boss/kept/10-a".into(),
             copy_of: Some("/h/10-a".into()),
             script: None,

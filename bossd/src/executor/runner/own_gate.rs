@@ -12,7 +12,7 @@ use tokio::task::{JoinHandle, spawn_blocking};
 
 use super::gate;
 use super::groups::{Group, HookGroups};
-use super::program::Program;
+use super::program::HookProgram;
 use super::tree::{Spared, SparedGuard};
 use crate::hooks::plan::{Call, PATH, RUN_DIRECTORY};
 use crate::own_program::own_name;
@@ -76,7 +76,7 @@ impl OwnGates {
     }
 
     /// Returns a gate that knows its call and waits to be opened.
-    pub(super) async fn at_gate(&self, call: &Call, program: &Program) -> io::Result<OwnGate> {
+    pub(super) async fn at_gate(&self, call: &Call, program: &HookProgram) -> io::Result<OwnGate> {
         let encoded = gate::encode(call, program)?;
         let ahead = self.ahead.take().filter(|(of, _)| *of == call.hook.name);
         if let Some((_, gate)) = ahead

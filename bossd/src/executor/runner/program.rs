@@ -14,7 +14,7 @@ use crate::hooks::plan::{Call, HookEvent};
 use crate::hooks::{startable, trust};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Program {
+pub(super) struct HookProgram {
     pub(super) path: PathBuf,
     /// The hook's own path, if `path` is a copy of it, or the open file.
     pub(super) copy_of: Option<PathBuf>,
@@ -22,7 +22,7 @@ pub(super) struct Program {
     pub(super) script: Option<PathBuf>,
 }
 
-impl Program {
+impl HookProgram {
     /// Returns the program of a hook whose files are used as they are.
     fn own(hook: &Hook) -> Self {
         Self { path: hook.path.clone(), copy_of: None, script: None }
@@ -47,7 +47,7 @@ impl Program {
 }
 
 /// Returns the program for a call, or why there is none.
-pub(super) async fn find(call: &Call) -> Result<Program, String> {
+pub(super) async fn find(call: &Call) -> Result<HookProgram, String> {
     let (hook, event) = (call.hook.clone(), call.event);
     let copy = copy_of(&hook);
     // How long the check may take: a small part of the hook's time.
@@ -70,7 +70,7 @@ pub(super) async fn find(call: &Call) -> Result<Program, String> {
 
 /// Checks the file again right before it runs as root, because the directory was read some time
 /// ago. This waits for the disk.
-fn choose(hook: &Hook, event: HookEvent) -> Result<Program, String> {
+fn choose(hook: &Hook, event: HookEvent) -> Result<HookProgram, String> {
     let script = hook.script();
     let is_own = script == hook.path;
     if !is_own {
@@ -78,18 +78,18 @@ fn choose(hook: &Hook, event: HookEvent) -> Result<Program, String> {
         check(&hook.path)?;
     }
     let Some(kept) = &hook.kept else {
-        return check(script).map(|()| Program::own(hook));
+        return check(script).map(|()| HookProgram::own(hook));
     };
     // `None`: an earlier check still waits for the disk.
     let now = kept.look(script);
     let may_run = || check(script).is_ok() && (!is_own || startable::check(script).is_ok());
     match &now {
         Some(Now::Same) if event == HookEvent::Promote => {
-            return check(script).map(|()| Program::own(hook));
+            return check(script).map(|()| HookProgram::own(hook));
         }
-        Some(Now::Same) if check(script).is_ok() => return Ok(Program::own(hook)),
+        Some(Now::Same) if check(script).is_ok() => return Ok(HookProgram::own(hook)),
         Some(Now::Different) if kept.turn_of_mended() && may_run() => {
-            return Ok(Program::own(hook));
+            return Ok(HookProgram::own(hook));
         }
         _ => {}
     }
@@ -98,15 +98,17 @@ fn choose(hook: &Hook, event: HookEvent) -> Result<Program, String> {
         if now.is_some() {
             kept.show_neighbours(script);
         }
-        return Ok(Program::with(hook, copy.clone(), true));
+        return Ok(HookProgram::with(hook, copy.clone(), true));
     }
     match (copy_of(hook), now) {
         // The same file under its new name.
-        (_, Some(Now::Renamed(path))) => check(&path).map(|()| Program::with(hook, path, false)),
+        (_, Some(Now::Renamed(path))) => {
+            check(&path).map(|()| HookProgram::with(hook, path, false))
+        }
         // This file was checked at its promote, and its path cannot be checked.
         (Some(open), _) => Ok(open),
         // An earlier process ran the promote.
-        (None, _) => check(script).map(|()| Program::own(hook)),
+        (None, _) => check(script).map(|()| HookProgram::own(hook)),
     }
 }
 
@@ -115,10 +117,10 @@ fn check(path: &Path) -> Result<(), String> {
 }
 
 /// Returns the copy or the open file.
-fn copy_of(hook: &Hook) -> Option<Program> {
+fn copy_of(hook: &Hook) -> Option<HookProgram> {
     let kept = hook.kept.as_ref()?;
     let file = kept.copy.clone().or_else(|| kept.open_file())?;
-    Some(Program::with(hook, file, true))
+    Some(HookProgram::with(hook, file, true))
 }
 
 /// On a busy host a thread needs this long to start.

@@ -27,7 +27,7 @@ use super::gate;
 use super::groups::HookGroups;
 use super::output::{LastLines, Output, Pipes};
 use super::processes::HookProcesses;
-use super::program::Program;
+use super::program::HookProgram;
 use super::tree::{Spared, Watched};
 use super::unit_name::UnitNames;
 use crate::clock;
@@ -107,7 +107,7 @@ impl Systemd {
     pub(super) async fn run_to_end(
         &self,
         call: &Call,
-        program: &Program,
+        program: &HookProgram,
         may_begin: &mut dyn FnMut() -> bool,
         mut cut: Pin<&mut impl Future<Output = Cut>>,
         last_lines: &LastLines,
@@ -173,7 +173,7 @@ impl Systemd {
         &self,
         units: &'u Units,
         call: &Call,
-        program: &Program,
+        program: &HookProgram,
     ) -> Result<(&'u str, AtGate), String> {
         let most = patience::for_unit(call);
         let first = async {

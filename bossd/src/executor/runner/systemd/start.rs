@@ -8,7 +8,7 @@ use election::Span;
 use tokio::net::unix::pipe;
 
 use super::Systemd;
-use crate::executor::runner::program::Program;
+use crate::executor::runner::program::HookProgram;
 use crate::executor::runner::tree::Watched;
 use crate::executor::runner::{by_command, gate};
 use crate::hooks::plan::Call;
@@ -81,7 +81,7 @@ impl Systemd {
     }
 
     /// Describes the unit of a call.
-    pub(super) fn transient(&self, call: &Call, program: &Program, unit: &str) -> Transient {
+    pub(super) fn transient(&self, call: &Call, program: &HookProgram, unit: &str) -> Transient {
         // Escapes `$`, because systemd would expand variables.
         let arguments = gate::arguments(call, program).into_iter();
         let arguments = arguments.map(|argument| argument.replace('$', "$$"));
@@ -152,7 +152,7 @@ mod tests {
         let (run_directory, groups) = (Path::new("/run/boss"), HookGroups::default());
         let runner = Systemd::new(run_directory, Spared::default(), groups).expect("a program");
         let call = call_of("10-a$b");
-        let program = Program { path: call.hook.path.clone(), copy_of: None, script: None };
+        let program = HookProgram { path: call.hook.path.clone(), copy_of: None, script: None };
         let unit = runner.transient(&call, &program, "u.service");
         assert_eq!(unit.command.1, ["bossd", "--gate", "/etc/boss/hooks.d/10-a$$b", "promote"]);
         assert!(unit.environment.iter().any(|variable| variable == "BOSS_EPOCH=7"));
