@@ -31,7 +31,7 @@ use crate::hooks::trust;
 
 /// What to run.
 #[derive(Debug, Clone)]
-pub(super) struct Program {
+pub(super) struct WorkerProgram {
     /// The full path and the arguments.
     pub(super) argv: Vec<String>,
     /// `None` for the user of bossd. Then no other user may be able to change the file.
@@ -75,13 +75,17 @@ pub(super) trait Follower: fmt::Debug {
 }
 
 /// Runs the program until it ends or `cut` returns. Await it to its end.
-pub(super) async fn run(program: &Program, spared: &Spared, cut: impl Future<Output = Cut>) -> Run {
+pub(super) async fn run(
+    program: &WorkerProgram,
+    spared: &Spared,
+    cut: impl Future<Output = Cut>,
+) -> Run {
     run_followed(program, spared, cut, None).await
 }
 
 /// The same with a follower.
 pub(super) async fn run_followed(
-    program: &Program,
+    program: &WorkerProgram,
     spared: &Spared,
     cut: impl Future<Output = Cut>,
     follower: Option<Rc<dyn Follower>>,
@@ -92,7 +96,7 @@ pub(super) async fn run_followed(
 /// The same for a program that gets a text and answers with one. Only what it writes to its standard
 /// error is in [`Run::said`].
 pub(super) async fn run_exchange(
-    program: &Program,
+    program: &WorkerProgram,
     spared: &Spared,
     cut: impl Future<Output = Cut>,
     exchange: &Exchange,
@@ -101,7 +105,7 @@ pub(super) async fn run_exchange(
 }
 
 async fn run_with(
-    program: &Program,
+    program: &WorkerProgram,
     spared: &Spared,
     cut: impl Future<Output = Cut>,
     follower: Option<Rc<dyn Follower>>,
@@ -136,7 +140,7 @@ async fn run_with(
 
 /// Starts the program on a thread, because its disk and the name service may not answer.
 async fn start(
-    program: &Program,
+    program: &WorkerProgram,
     spared: &Spared,
     has_input: bool,
 ) -> Result<(Child, SparedGuard), String> {
@@ -282,7 +286,7 @@ fn text(cut: Cut) -> String {
 /// Kills what a program has left running, and returns what has survived that. `survivor` is its main
 /// process, if that is still there.
 async fn end_left(
-    program: &Program,
+    program: &WorkerProgram,
     spared: &Spared,
     survivor: Option<(u32, SparedGuard)>,
 ) -> Vec<i32> {

@@ -9,7 +9,7 @@ use election::Span;
 use tokio::sync::watch;
 
 use super::messages::{FromWorker, ToWorker};
-use super::program::{self, Cut, Program};
+use super::program::{self, Cut, WorkerProgram};
 use super::run::{News, Work};
 use crate::config::Config;
 use crate::executor::runner::tree::Spared;
@@ -44,7 +44,7 @@ impl Work for Score {
             return;
         };
         self.programs += 1;
-        let program = Program {
+        let program = WorkerProgram {
             argv: vec![path.clone()],
             user: None,
             environment: Vec::new(),
@@ -63,7 +63,7 @@ impl Work for Score {
 /// Runs the program again and again until the sender of `stopped` is dropped. Tells each new number, or
 /// why there is none.
 async fn ask(
-    program: Program,
+    program: WorkerProgram,
     every: Span,
     news: News,
     spared: Spared,
@@ -128,7 +128,7 @@ mod tests {
         let runs = tempfile::NamedTempFile::new().expect("a file");
         let script = "echo >> \"$RUNS\"; run=$(wc -l < \"$RUNS\")
             if [ $run -gt 7 ]; then echo 9; elif [ $run -gt 3 ]; then exit 2; else echo 7; fi";
-        let program = Program {
+        let program = WorkerProgram {
             argv: ["/bin/sh", "-c", script].map(str::to_owned).to_vec(),
             user: None,
             environment: vec![("RUNS".to_owned(), runs.path().display().to_string())],

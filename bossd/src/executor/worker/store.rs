@@ -12,7 +12,7 @@ use tokio::task::spawn_local;
 use super::exchange::Exchange;
 use super::messages::{FromWorker, ToWorker};
 use super::pause;
-use super::program::{self, Cut, Program};
+use super::program::{self, Cut, WorkerProgram};
 use super::run::{News, Work};
 use crate::account::Account;
 use crate::config::{self, Config};
@@ -106,7 +106,7 @@ impl StoreProgram {
         Ok(Slot { number, running: Rc::clone(&self.running) })
     }
 
-    fn program(&self, call: &ProgramCall, slot: usize) -> Result<Program, String> {
+    fn program(&self, call: &ProgramCall, slot: usize) -> Result<WorkerProgram, String> {
         let present = self.present.as_ref().filter(|present| present.address == call.address);
         let present = present.ok_or_else(|| {
             format!(
@@ -115,7 +115,7 @@ impl StoreProgram {
                 call.address.escape_debug()
             )
         })?;
-        Ok(Program {
+        Ok(WorkerProgram {
             argv: argv(call)?,
             user: present.user.clone(),
             environment: present.environment.clone(),
@@ -140,7 +140,11 @@ fn argv(call: &ProgramCall) -> Result<Vec<String>, String> {
     Ok([program, verb.as_slice()].concat())
 }
 
-async fn run(program: &Program, spared: &Spared, input: Vec<u8>) -> Result<ProgramOutput, String> {
+async fn run(
+    program: &WorkerProgram,
+    spared: &Spared,
+    input: Vec<u8>,
+) -> Result<ProgramOutput, String> {
     let exchange = Exchange { input, ..Exchange::default() };
     let cut = async {
         pause(LIMIT).await;
@@ -189,7 +193,7 @@ mod tests {
     #[tokio::test]
     async fn only_status_1_without_a_word_means_that_the_object_was_changed() {
         let answer = async |number: usize, script: &str| {
-            let program = Program {
+            let program = WorkerProgram {
                 argv: ["/bin/sh", "-c", script].map(str::to_owned).to_vec(),
                 user: None,
                 environment: Vec::new(),

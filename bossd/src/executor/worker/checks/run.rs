@@ -5,19 +5,19 @@ use election::{Moment, Span};
 use tokio::sync::watch;
 
 use super::super::pause;
-use super::super::program::{self, Cut, Program, Run};
+use super::super::program::{self, Cut, Run, WorkerProgram};
 use super::{Look, Reporter, stopped};
 use crate::clock;
 use crate::config::{CheckConfig, Config};
 use crate::executor::runner::tree::{Spared, Watched};
 
 /// Returns the program of a check.
-pub(super) fn program(check: &CheckConfig, argv: &[String], config: &Config) -> Program {
+pub(super) fn program(check: &CheckConfig, argv: &[String], config: &Config) -> WorkerProgram {
     let environment = [
         ("BOSS_CLUSTER", config.cluster.name.clone()),
         ("BOSS_NODE", config.node.name.to_string()),
     ];
-    Program {
+    WorkerProgram {
         argv: argv.to_vec(),
         user: check.user.clone(),
         environment: environment.map(|(name, value)| (name.to_owned(), value)).to_vec(),
@@ -28,7 +28,7 @@ pub(super) fn program(check: &CheckConfig, argv: &[String], config: &Config) -> 
 
 /// Runs the program again and again, until the check is not wanted any more.
 pub(super) async fn repeat(
-    program: &Program,
+    program: &WorkerProgram,
     check: &CheckConfig,
     spared: &Spared,
     mut reporter: Reporter,

@@ -7,8 +7,8 @@ use super::*;
 /// Each program has its own mark.
 static NUMBER: AtomicU32 = AtomicU32::new(0);
 
-fn shell(script: &str) -> Program {
-    Program {
+fn shell(script: &str) -> WorkerProgram {
+    WorkerProgram {
         argv: ["/bin/sh", "-c", script].map(str::to_owned).to_vec(),
         user: None,
         environment: vec![("NAME".to_owned(), "alpha".to_owned())],
@@ -43,11 +43,11 @@ async fn a_program_that_hangs_floods_or_does_not_exist_is_named() {
     assert!(run.outcome.expect_err("it hangs").ends_with(" within 50 ms"));
     let run = ended("yes", std::future::pending()).await;
     assert_eq!(run.outcome, Err("wrote more than 4 KiB".to_owned()));
-    let missing = Program { argv: vec!["/nothing/here".to_owned()], ..shell("") };
+    let missing = WorkerProgram { argv: vec!["/nothing/here".to_owned()], ..shell("") };
     let run = super::run(&missing, &Spared::default(), std::future::pending()).await;
     assert!(run.outcome.expect_err("missing").starts_with("cannot start: "));
     let user = Some(Account::of("nobody-has-this-name"));
-    let stranger = Program { user, ..shell("exit 0") };
+    let stranger = WorkerProgram { user, ..shell("exit 0") };
     let run = super::run(&stranger, &Spared::default(), std::future::pending()).await;
     let why = "cannot start: there is no user nobody-has-this-name";
     assert_eq!(run.outcome, Err(why.to_owned()));

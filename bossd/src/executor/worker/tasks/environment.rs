@@ -4,7 +4,7 @@ use crate::config::{Config, TaskConfig, TaskTime};
 use crate::executor::runner::tree::orphans::WHEN;
 use crate::executor::worker::OF_ROLE;
 use crate::executor::worker::messages::OwnRole;
-use crate::executor::worker::program::Program;
+use crate::executor::worker::program::WorkerProgram;
 use crate::hooks::directory::Hook;
 use crate::hooks::plan::{HookContext, HookEvent, HookState, RUN_DIRECTORY, plan};
 use crate::ipc::{HookFacts, transition_id};
@@ -20,8 +20,8 @@ pub(super) fn program(
     config: &Config,
     facts: &HookFacts,
     own_role: Option<&OwnRole>,
-) -> Program {
-    Program {
+) -> WorkerProgram {
+    WorkerProgram {
         argv: task.argv.clone(),
         user: task.user.clone(),
         environment: environment(&task.when, context(config, facts, own_role)),

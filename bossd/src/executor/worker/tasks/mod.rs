@@ -28,7 +28,7 @@ use self::job::Job;
 use self::schedule::{Schedule, StopManner};
 use super::messages::{FromWorker, OwnRole, Role, ToWorker};
 use super::pause;
-use super::program::Program;
+use super::program::WorkerProgram;
 use super::run::{News, Work};
 use crate::config::{Config, TaskConfig, no_such_task};
 use crate::executor::runner::tree::Spared;
@@ -180,7 +180,7 @@ impl Shared {
     }
 
     /// Returns what a task runs, and the epoch for the log.
-    fn program(&self, task: &TaskConfig) -> (Program, Option<u64>) {
+    fn program(&self, task: &TaskConfig) -> (WorkerProgram, Option<u64>) {
         let (config, role) = (self.config.borrow(), self.role.borrow());
         let (Some(config), Some((_, facts))) = (&*config, &*role) else {
             unreachable!("a task runs only after both are known");
