@@ -15,7 +15,7 @@ use store::{Client, Credentials, Kind, Place};
 use tokio::runtime::Builder;
 use tokio::task::LocalSet;
 
-use self::program::Program;
+use self::program::DirectProgramStore;
 use crate::account::Account;
 use crate::args::StoreChecking;
 use crate::config::{self, Config, Source, Sources};
@@ -110,7 +110,8 @@ impl CheckedStore {
         let runtime = Builder::new_current_thread().enable_all().build();
         let runtime = runtime.map_err(|error| error.to_string())?;
         let figures = if let Some(argv) = beside.program() {
-            let store = Rc::new(Program::new(argv, self.user.as_ref(), &self.environment)?);
+            let store =
+                Rc::new(DirectProgramStore::new(argv, self.user.as_ref(), &self.environment)?);
             LocalSet::new().block_on(&runtime, check(store))
         } else {
             let addresses = addresses(self.place.host())?;

@@ -14,7 +14,7 @@ use crate::hooks::plan::PATH;
 use crate::hooks::trust;
 use crate::ipc::store::object_in;
 
-pub(super) struct Program {
+pub(super) struct DirectProgramStore {
     path: PathBuf,
     arguments: Vec<String>,
     /// `None` for the user of this process.
@@ -30,7 +30,7 @@ struct Ended {
     complaint: String,
 }
 
-impl Program {
+impl DirectProgramStore {
     /// `argv` has the full path and the arguments.
     pub(super) fn new(
         argv: &[String],
@@ -104,7 +104,7 @@ impl Program {
     }
 }
 
-impl Store for Program {
+impl Store for DirectProgramStore {
     async fn read(&self) -> Result<Option<Object>, Failure> {
         let ended = self.run(&["read"], b"").await?;
         self.judge(ended)?.map(|output| self.split(output)).transpose()
@@ -140,7 +140,7 @@ mod tests {
     async fn the_check_reads_the_first_line_as_the_daemon_does() {
         let found = async |script: &str| {
             let argv = ["/bin/sh", "-c", script].map(str::to_owned);
-            Program::new(&argv, None, &[]).expect("a shell").read().await
+            DirectProgramStore::new(&argv, None, &[]).expect("a shell").read().await
         };
         let object = Object { tag: "7".to_owned(), bytes: b"text".to_vec() };
         assert_eq!(found("printf '7 \\ntext'").await, Ok(Some(object)));
