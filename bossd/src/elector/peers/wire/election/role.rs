@@ -14,14 +14,14 @@ const PERMIT: u16 = 1;
 const ACTIVE: u16 = 2;
 
 #[derive(Serialize, Deserialize)]
-struct PermitDoc {
+struct RolePermitDoc {
     epoch: u64,
     answered: u64,
     lasts_ns: u64,
 }
 
 pub(super) fn write_permit(permit: Option<&RolePermit>) -> Extensions {
-    let doc = permit.map(|RolePermit { epoch, answered, lasts }| PermitDoc {
+    let doc = permit.map(|RolePermit { epoch, answered, lasts }| RolePermitDoc {
         epoch: epoch.0,
         answered: *answered,
         lasts_ns: lasts.as_nanos(),
@@ -31,7 +31,7 @@ pub(super) fn write_permit(permit: Option<&RolePermit>) -> Extensions {
 
 pub(super) fn read_permit(extensions: &Extensions) -> Result<Option<RolePermit>, SchemaError> {
     let Some(bytes) = extensions.get(&PERMIT) else { return Ok(None) };
-    let PermitDoc { epoch, answered, lasts_ns } = from_bytes(bytes)?;
+    let RolePermitDoc { epoch, answered, lasts_ns } = from_bytes(bytes)?;
     let lasts = Span::from_nanos(lasts_ns);
     // No lease is longer than a promise, and the right lasts for two.
     if lasts > LONGEST_PROMISE.times(2) {
