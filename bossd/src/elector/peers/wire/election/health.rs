@@ -13,7 +13,7 @@ const HEALTH: u16 = 1;
 const CONDITIONS: [Condition; 3] = [Condition::Healthy, Condition::Unknown, Condition::Fault];
 
 #[derive(Serialize, Deserialize)]
-struct HealthDoc {
+struct MemberHealthDoc {
     condition: u8,
     weight: i16,
     lost: u16,
@@ -30,12 +30,12 @@ pub(super) fn write(health: &Health) -> Extensions {
         Condition::Unknown => 1,
         Condition::Fault => 2,
     };
-    Extensions::from([(HEALTH, to_bytes(&HealthDoc { condition, weight, lost, score }))])
+    Extensions::from([(HEALTH, to_bytes(&MemberHealthDoc { condition, weight, lost, score }))])
 }
 
 pub(super) fn read(extensions: &Extensions) -> Result<Health, SchemaError> {
     let Some(bytes) = extensions.get(&HEALTH) else { return Ok(Health::default()) };
-    let HealthDoc { condition, weight, lost, score } = from_bytes(bytes)?;
+    let MemberHealthDoc { condition, weight, lost, score } = from_bytes(bytes)?;
     let known = CONDITIONS.get(usize::from(condition)).copied();
     let condition = known.ok_or_else(|| SchemaError::value("a condition", condition))?;
     Ok(Health { condition, weight, lost, score })
@@ -57,7 +57,7 @@ mod tests {
             let health = Health { condition, weight: -50, lost: 50, score: Some(-7) };
             assert_eq!(read(&write(&health)), Ok(health));
         }
-        let later = HealthDoc { condition: 3, weight: 0, lost: 0, score: None };
+        let later = MemberHealthDoc { condition: 3, weight: 0, lost: 0, score: None };
         assert!(read(&Extensions::from([(HEALTH, to_bytes(&later))])).is_err());
     }
 }
