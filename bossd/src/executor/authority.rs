@@ -17,11 +17,11 @@ use crate::tls::replacing::{self, Offer, Stage};
 const EVERY: Span = Span::from_secs(5);
 
 /// What the authority offers, or why it cannot be used. `None` if this server has none.
-pub(super) type Found = Result<Option<Offer>, String>;
+pub(super) type OfferResult = Result<Option<Offer>, String>;
 
 pub(super) struct AuthorityWatch {
-    check: PeriodicCheck<Found>,
-    known: Found,
+    check: PeriodicCheck<OfferResult>,
+    known: OfferResult,
     /// The stage that every member has completed.
     completed: Option<Stage>,
 }
@@ -40,7 +40,7 @@ impl AuthorityWatch {
         now: Moment,
         directory: Option<&Path>,
         in_use: &TlsMaterial,
-    ) -> Option<Found> {
+    ) -> Option<OfferResult> {
         let found = match directory {
             None => {
                 self.check.forget();
@@ -67,7 +67,7 @@ impl AuthorityWatch {
     }
 
     /// Returns the last report, for a new elector.
-    pub(super) fn known(&self) -> Found {
+    pub(super) fn known(&self) -> OfferResult {
         self.known.clone()
     }
 
@@ -78,7 +78,7 @@ impl AuthorityWatch {
     }
 }
 
-fn look(directory: &Path, in_use: &TlsMaterial, completed: Option<Stage>) -> Found {
+fn look(directory: &Path, in_use: &TlsMaterial, completed: Option<Stage>) -> OfferResult {
     let trusted = in_use.authorities().map_err(|error| error.to_string())?;
     let offer = replacing::go_on(directory, completed)
         .and_then(|()| replacing::offer(directory, &trusted))
@@ -96,13 +96,14 @@ fn look(directory: &Path, in_use: &TlsMaterial, completed: Option<Stage>) -> Fou
 }
 
 /// Logs a change.
-fn tell(before: &Found, found: &Found) {
+fn tell(before: &OfferResult, found: &OfferResult) {
     if let Err(why) = found {
         let effect = "the members cannot renew their certificates here";
         error!(message_id = journal::AUTHORITY_UNUSABLE, "{why}. Meanwhile, {effect}");
         return;
     }
-    let stage = |found: &Found| found.as_ref().ok().copied().flatten().map(|offer| offer.stage);
+    let stage =
+        |found: &OfferResult| found.as_ref().ok().copied().flatten().map(|offer| offer.stage);
     let text = match (stage(before), stage(found)) {
         (_, Some(Stage::Introduce(_))) => {
             "the authority is being replaced: first, every member learns to trust the new one"

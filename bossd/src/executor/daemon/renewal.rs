@@ -5,7 +5,7 @@ use election::{Moment, Span};
 use tracing::info;
 
 use super::Daemon;
-use crate::executor::authority::Found;
+use crate::executor::authority::OfferResult;
 use crate::executor::blocking::run_within;
 use crate::executor::renewal::RenewalStep;
 use crate::ipc::{Part, RenewalNews, RenewalOrder, ToElector};
@@ -71,7 +71,7 @@ impl Daemon {
     }
 
     /// Tells the elector whether it can offer certificates to the members.
-    pub(super) fn tell_authority(&self, found: Found) {
+    pub(super) fn tell_authority(&self, found: OfferResult) {
         let (offer, why) = match found {
             Ok(offer) => (offer, None),
             Err(why) => (None, Some(why)),
