@@ -49,18 +49,18 @@ struct Search<T> {
 }
 
 /// What a search finds.
-trait Found: Send + 'static {
+trait SearchResult: Send + 'static {
     /// The processes that have survived SIGKILL.
     fn left(&self) -> &[i32];
 }
 
-impl Found for Vec<i32> {
+impl SearchResult for Vec<i32> {
     fn left(&self) -> &[i32] {
         self
     }
 }
 
-impl Found for Bystanders {
+impl SearchResult for Bystanders {
     fn left(&self) -> &[i32] {
         &[]
     }
@@ -211,7 +211,7 @@ impl HookProcesses {
     }
 
     /// Requests a search.
-    fn ask<T: Found, F: Future<Output = T> + 'static>(
+    fn ask<T: SearchResult, F: Future<Output = T> + 'static>(
         &self,
         search: impl FnOnce(Rc<Searches>) -> F + Send + 'static,
     ) -> Search<T> {
@@ -250,7 +250,7 @@ impl HookProcesses {
 
     /// Returns the result of a search, or `None` if it does not come in time. The search then counts
     /// as a survivor until it ends.
-    async fn wait<T: Found>(&self, mut search: Search<T>, patience: Span) -> Option<T> {
+    async fn wait<T: SearchResult>(&self, mut search: Search<T>, patience: Span) -> Option<T> {
         tokio::select! {
             biased;
             found = &mut search.answer => return found.ok(),
