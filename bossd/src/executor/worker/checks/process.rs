@@ -30,14 +30,14 @@ pub(super) struct Processes {
     events: Option<ProcessEvents>,
     /// `false` once the kernel has refused these events.
     has_events: bool,
-    search: OnThread<(Option<Listener>, Found)>,
+    search: OnThread<(Option<Listener>, NamedProcesses)>,
     /// The least pause after the last search.
     rest: Span,
 }
 
 /// The processes with the name.
 #[derive(Debug, Default)]
-struct Found {
+struct NamedProcesses {
     /// There is at least one.
     is_there: bool,
     descriptors: Vec<OwnedFd>,
@@ -72,7 +72,7 @@ impl CheckSource for Processes {
         let searched = self.search.run(search).await;
         // On a host with many processes, a search takes some milliseconds.
         self.rest = begun.elapsed(clock::now()).times(LEAST_PAUSE);
-        let Some((listener, Found { is_there, descriptors })) = searched else {
+        let Some((listener, NamedProcesses { is_there, descriptors })) = searched else {
             return Err("the kernel does not list the processes in time".to_owned());
         };
         self.has_events = listener.is_some();
@@ -123,13 +123,13 @@ fn listen() -> Option<Listener> {
 }
 
 /// Finds the processes with this name in `proc`, which is /proc or a directory of the same format.
-fn find(proc: &Path, name: &str) -> Found {
+fn find(proc: &Path, name: &str) -> NamedProcesses {
     let entries = fs::read_dir(proc).into_iter().flatten().flatten();
     let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse::<i32>().ok());
     let mut pids: Vec<_> = pids.filter(|pid| has_name(proc, *pid, name)).collect();
     // The main process of a service is older than those that it has started.
     pids.sort_unstable();
-    let mut found = Found::default();
+    let mut found = NamedProcesses::default();
     for pid in pids {
         if found.descriptors.len() == MOST {
             break;
