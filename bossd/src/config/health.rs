@@ -77,7 +77,7 @@ pub(super) fn check_checks(
     directory: &Path,
     problems: &mut Problems<'_>,
 ) -> Vec<CheckConfig> {
-    let mut names = Names::new("check");
+    let mut names = UniqueNames::new("check");
     let checked = tables.iter().filter_map(|table| {
         let name = table.required("name", "\"web\"", parse_job, problems);
         let name = name.filter(|name| names.is_new(name, problems));
@@ -196,13 +196,13 @@ pub(super) fn parse_job(text: &str) -> Result<&str, Mistake> {
 }
 
 /// The names of checks or tasks, to find one that occurs twice.
-pub(super) struct Names {
+pub(super) struct UniqueNames {
     /// What has these names.
     of: &'static str,
     seen: BTreeMap<String, Location>,
 }
 
-impl Names {
+impl UniqueNames {
     pub(super) fn new(of: &'static str) -> Self {
         Self { of, seen: BTreeMap::new() }
     }

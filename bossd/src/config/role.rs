@@ -4,7 +4,7 @@ use election::{MOST_ROLES, RoleName, RoleRule, Share};
 
 use super::error::quoted;
 use super::file::Table;
-use super::health::Names;
+use super::health::UniqueNames;
 use super::problems::Problems;
 use super::values::{Mistake, parse_name};
 
@@ -14,7 +14,7 @@ pub(super) fn check_roles(tables: &[Table<'_>], problems: &mut Problems<'_>) -> 
         problems.add_near(surplus.at(), Mistake::new(message, "remove this one and all after it"));
         return Vec::new();
     }
-    let mut names = Names::new("role");
+    let mut names = UniqueNames::new("role");
     let mut rules: Vec<RoleRule> = Vec::new();
     for table in tables {
         let name = table.required("name", "\"green\"", parse_name, problems);

@@ -9,7 +9,7 @@ use super::changes::listed;
 use super::check::parse_span_within;
 use super::error::quoted;
 use super::file::{Table, parse_choice};
-use super::health::{Names, parse_job};
+use super::health::{UniqueNames, parse_job};
 use super::paths::command_line;
 use super::problems::Problems;
 use super::values::{Mistake, format_span, parse_user};
@@ -113,7 +113,7 @@ pub(super) fn check_tasks(
     directory: &Path,
     problems: &mut Problems<'_>,
 ) -> Vec<TaskConfig> {
-    let mut names = Names::new("task");
+    let mut names = UniqueNames::new("task");
     let checked = tables.iter().filter_map(|table| {
         let name = table.required("name", "\"sync\"", parse_job, problems);
         let name = name.filter(|name| names.is_new(name, problems));
