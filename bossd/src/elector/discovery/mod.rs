@@ -83,7 +83,7 @@ pub struct Discovery {
     can_join: Arc<AtomicBool>,
     reports: mpsc::Receiver<Report>,
     reporter: mpsc::Sender<Report>,
-    dns: Option<Names>,
+    dns: Option<DnsResults>,
     /// With the trouble of each, if it has one.
     ways: Vec<(Way, Option<String>)>,
     /// The latest announcement of each server.
@@ -96,7 +96,7 @@ pub struct Discovery {
 }
 
 /// The name in `dns`.
-struct Names {
+struct DnsResults {
     name: DnsName,
     found: Vec<SocketAddr>,
     trouble: Option<String>,
@@ -146,7 +146,7 @@ impl Discovery {
         self.dns = discovery.dns.clone().map(|name| {
             let before = before.filter(|before| before.name == name);
             let found = before.map(|before| before.found).unwrap_or_default();
-            Names { name, found, trouble: None, asked: None, is_asking: false }
+            DnsResults { name, found, trouble: None, asked: None, is_asking: false }
         });
         let broadcast = discovery.broadcast.then_some(Way::Broadcast);
         let multicast = discovery.multicast.map(Way::Multicast);
@@ -285,7 +285,7 @@ impl Discovery {
     }
 }
 
-impl Names {
+impl DnsResults {
     /// Stores the result of a look-up. After an error, the last known addresses stay.
     fn note(&mut self, found: Result<Vec<SocketAddr>, String>) {
         self.is_asking = false;

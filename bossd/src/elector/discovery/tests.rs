@@ -18,7 +18,7 @@ fn discovery(name: &str) -> Discovery {
     assert!(!discovery.is_on());
     let name = DnsName::Host(name.to_owned());
     let found = Vec::new();
-    discovery.dns = Some(Names { name, found, trouble: None, asked: None, is_asking: false });
+    discovery.dns = Some(DnsResults { name, found, trouble: None, asked: None, is_asking: false });
     discovery
 }
 
