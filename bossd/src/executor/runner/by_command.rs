@@ -29,12 +29,12 @@ pub(super) struct StartedUnit {
 
 /// The paths of the three named pipes, which are removed on drop. A unit that starts too late does
 /// not find them.
-struct Names([PathBuf; 3]);
+struct PipePaths([PathBuf; 3]);
 
 /// This process's ends of the pipes. Dropping them closes the gate.
 type Ends = (pipe::Sender, pipe::Receiver, pipe::Receiver);
 
-impl Names {
+impl PipePaths {
     /// Creates the pipes on a thread, because the run directory can block like any other disk.
     async fn make(directory: &Path, unit: &str) -> io::Result<(Self, Ends)> {
         let process = std::process::id();
@@ -59,7 +59,7 @@ impl Names {
     }
 }
 
-impl Drop for Names {
+impl Drop for PipePaths {
     #[allow(clippy::disallowed_methods, reason = "they are removed on a thread")]
     fn drop(&mut self) {
         let names = std::mem::take(&mut self.0);
@@ -80,7 +80,7 @@ pub(super) async fn start(
 ) -> Result<StartedUnit, String> {
     let text = |error: std::io::Error| format!("named pipes in {}: {error}", directory.display());
     let (names, (stdin, mut stdout, stderr)) =
-        Names::make(directory, &unit.name).await.map_err(text)?;
+        PipePaths::make(directory, &unit.name).await.map_err(text)?;
     let arguments = arguments(unit, &names.0);
     let greeted = async {
         run("systemd-run", &arguments, spared).await?;
