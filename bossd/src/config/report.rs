@@ -13,7 +13,7 @@ use super::{Attach, ClusterConfig, Config, HooksConfig, OnFenceFailure, Repeat};
 /// Returns the report. `processes` is the number of processes on the server, if the configuration
 /// is for this one.
 pub fn report(config: &Config, processes: Option<u64>) -> String {
-    let mut report = Report(String::new());
+    let mut report = ReportText(String::new());
     report.files(config);
     report.members(config);
     report.quorum(&config.cluster.state.members);
@@ -40,7 +40,7 @@ pub fn present_members(file: &ClusterConfig, present: &ClusterConfig) -> Option<
     if file.name != present.name || kinds(file) == members {
         return None;
     }
-    let mut report = Report(String::new());
+    let mut report = ReportText(String::new());
     report.heading("present members, which count instead of those in the file");
     for (name, kind) in members {
         report.line(&format!("member {name}"), &kind.name());
@@ -49,9 +49,9 @@ pub fn present_members(file: &ClusterConfig, present: &ClusterConfig) -> Option<
     Some(report.0)
 }
 
-struct Report(String);
+struct ReportText(String);
 
-impl Report {
+impl ReportText {
     fn files(&mut self, config: &Config) {
         let files: Vec<_> = config.files.iter().map(|file| file.display().to_string()).collect();
         let verb = if files.len() == 1 { "is" } else { "are" };

@@ -3,10 +3,10 @@
 
 use election::{Kind, Profile};
 
-use super::Report;
+use super::ReportText;
 use crate::config::Config;
 
-impl Report {
+impl ReportText {
     /// Adds the section if a member is a store. Nothing is asked of the store.
     pub(super) fn store(&mut self, config: &Config) {
         let state = &config.cluster.state;
