@@ -18,7 +18,7 @@ use tracing::{debug, info, warn};
 use super::announcement::{Announcement, LONGEST, MOST_IDS, Received};
 use super::own::OwnAddress;
 use super::segment::{PATIENCE, Segment, Way};
-use super::{Report, Server};
+use super::{DiscoveryReport, Server};
 use crate::clock::now;
 use crate::elector::allowance::Allowance;
 use crate::journal;
@@ -40,7 +40,7 @@ pub(super) struct Beacon {
     way: Way,
     credentials: Arc<Credentials>,
     own: OwnAddress,
-    reports: mpsc::Sender<Report>,
+    reports: mpsc::Sender<DiscoveryReport>,
     segment: Option<Segment>,
     /// When this server announces itself again, and how often it has done so.
     next: Moment,
@@ -62,7 +62,7 @@ impl Beacon {
         way: Way,
         credentials: Arc<Credentials>,
         own: OwnAddress,
-        reports: mpsc::Sender<Report>,
+        reports: mpsc::Sender<DiscoveryReport>,
     ) -> Self {
         let now = now();
         Self {
@@ -136,7 +136,7 @@ impl Beacon {
             return;
         }
         let (way, why) = (self.way, trouble.clone());
-        if self.reports.try_send(Report::Trouble { way, why }).is_ok() {
+        if self.reports.try_send(DiscoveryReport::Trouble { way, why }).is_ok() {
             self.trouble = trouble;
         }
     }
@@ -197,7 +197,7 @@ impl Beacon {
             can_join: announcement.can_join,
         };
         // If the election is behind, the next announcement follows soon.
-        drop(self.reports.try_send(Report::Server { way: self.way, server }));
+        drop(self.reports.try_send(DiscoveryReport::Server { way: self.way, server }));
     }
 
     fn refuse(&mut self, node: &str, from: IpAddr, why: &str) {

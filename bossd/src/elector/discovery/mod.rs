@@ -4,7 +4,7 @@
 //!
 //! ```text
 //! beacon, one thread per way --+
-//!                              +--> Report --> Discovery --> Finding --> keepers::discovery
+//!                              +--> DiscoveryReport --> Discovery --> Finding --> keeper
 //! look-up of the DNS name -----+
 //! ```
 
@@ -48,7 +48,7 @@ pub struct Server {
 
 /// What a helper reports.
 #[derive(Debug)]
-enum Report {
+enum DiscoveryReport {
     Server {
         way: Way,
         server: Server,
@@ -81,8 +81,8 @@ pub struct Discovery {
     look_ups: LookUps,
     /// Read by the beacons.
     can_join: Arc<AtomicBool>,
-    reports: mpsc::Receiver<Report>,
-    reporter: mpsc::Sender<Report>,
+    reports: mpsc::Receiver<DiscoveryReport>,
+    reporter: mpsc::Sender<DiscoveryReport>,
     dns: Option<DnsResults>,
     /// With the trouble of each, if it has one.
     ways: Vec<(Way, Option<String>)>,
@@ -196,14 +196,14 @@ impl Discovery {
                 Err(why) => Err(why),
             };
             // This fails if the configuration has changed meanwhile.
-            let _ = reporter.send(Report::Names(found)).await;
+            let _ = reporter.send(DiscoveryReport::Names(found)).await;
         });
     }
 
     /// Returns the next finding, if there is one.
     pub fn next(&mut self, now: Moment) -> Option<Finding> {
         Some(match self.reports.try_recv().ok()? {
-            Report::Server { way, server } => {
+            DiscoveryReport::Server { way, server } => {
                 let heard = Heard { address: server.address, way, at: now };
                 if self.servers.len() >= MOST_SERVERS {
                     self.servers.clear();
@@ -213,11 +213,11 @@ impl Discovery {
                 let is_logged = is_news && self.lines.take(now).is_some();
                 Finding::Server { server, is_news, is_logged }
             }
-            Report::Trouble { way, why } => {
+            DiscoveryReport::Trouble { way, why } => {
                 self.note_trouble(way, why);
                 Finding::Other
             }
-            Report::Names(found) => {
+            DiscoveryReport::Names(found) => {
                 if let Some(dns) = &mut self.dns {
                     dns.note(found);
                 }

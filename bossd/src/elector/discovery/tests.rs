@@ -22,15 +22,15 @@ fn discovery(name: &str) -> Discovery {
     discovery
 }
 
-fn report(discovery: &mut Discovery, report: Report) -> Option<Finding> {
+fn report(discovery: &mut Discovery, report: DiscoveryReport) -> Option<Finding> {
     discovery.reporter.try_send(report).expect("there is room");
     discovery.next(now())
 }
 
-fn announced(address: SocketAddr) -> Report {
+fn announced(address: SocketAddr) -> DiscoveryReport {
     let (node, version) = ("alpha".to_owned(), "0.1.0".to_owned());
     let server = Server { node, address, version, can_join: false };
-    Report::Server { way: Way::Broadcast, server }
+    DiscoveryReport::Server { way: Way::Broadcast, server }
 }
 
 #[test]
@@ -42,7 +42,7 @@ fn a_member_may_be_where_it_announced_itself_or_at_an_address_in_dns() {
         let is_news = matches!(finding, Some(Finding::Server { is_news: true, .. }));
         assert_eq!(is_news, news, "{finding:?}");
     }
-    let names = Report::Names(Ok(vec![other, new, old]));
+    let names = DiscoveryReport::Names(Ok(vec![other, new, old]));
     assert_eq!(report(&mut discovery, names), Some(Finding::Other));
     assert_eq!(discovery.addresses_of("alpha", "192.0.2.1:7"), [new, other]);
     assert_eq!(discovery.addresses_of("gamma", "192.0.2.1:7"), [other, new]);
@@ -69,13 +69,13 @@ fn two_servers_with_one_name_change_its_address_all_the_time_but_do_not_fill_the
 fn a_name_service_that_is_away_changes_no_address_and_is_shown() {
     let mut discovery = discovery("members:7");
     let found = vec![address("192.0.2.1:7")];
-    report(&mut discovery, Report::Names(Ok(found.clone())));
-    report(&mut discovery, Report::Names(Err("no answer".to_owned())));
+    report(&mut discovery, DiscoveryReport::Names(Ok(found.clone())));
+    report(&mut discovery, DiscoveryReport::Names(Err("no answer".to_owned())));
     assert_eq!(discovery.addresses_of("alpha", "alpha:7"), found);
     let status = discovery.status(now(), true).expect("news");
     assert_eq!((status[0].found, status[0].trouble.as_deref()), (1, Some("no answer")));
     assert!(discovery.status(now(), false).is_none(), "nothing is new");
-    report(&mut discovery, Report::Names(Ok(found)));
+    report(&mut discovery, DiscoveryReport::Names(Ok(found)));
     assert_eq!(discovery.status(now(), true).expect("news")[0].trouble, None);
 }
 
@@ -85,7 +85,9 @@ async fn a_name_is_looked_up_at_once_and_then_more_often_while_a_member_is_missi
     let began = now();
     discovery.look_up(began, true);
     let found = discovery.reports.recv().await.expect("an answer");
-    assert!(matches!(&found, Report::Names(Ok(found)) if *found == [address("127.0.0.1:7")]));
+    assert!(
+        matches!(&found, DiscoveryReport::Names(Ok(found)) if *found == [address("127.0.0.1:7")])
+    );
     let is_due = |discovery: &mut Discovery, after: Span, is_missing: bool| {
         let dns = discovery.dns.as_mut().expect("a name");
         (dns.asked, dns.is_asking) = (Some(began), false);

@@ -14,7 +14,7 @@ const LOOPBACK: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 const GROUP: Way = Way::Multicast(IpAddr::V4(Ipv4Addr::new(239, 255, 77, 103)));
 
 /// Returns a beacon of a server that listens on the loopback address, and its reports.
-fn beacon(authority: &Authority, me: &str) -> (Beacon, mpsc::Receiver<Report>) {
+fn beacon(authority: &Authority, me: &str) -> (Beacon, mpsc::Receiver<DiscoveryReport>) {
     let tls = authority.issue("web", me);
     let key = tls.check_key(&tls.parse().expect("readable")).expect("a pair");
     let credentials = Credentials {
@@ -36,9 +36,9 @@ fn sent(tls: &TlsMaterial, seconds_ago: u64) -> Vec<u8> {
     datagram(&Announcement { sent_ms, ..announcement() }, tls)
 }
 
-fn server(report: Option<Report>) -> Server {
+fn server(report: Option<DiscoveryReport>) -> Server {
     match report {
-        Some(Report::Server { server, .. }) => server,
+        Some(DiscoveryReport::Server { server, .. }) => server,
         other => panic!("{other:?}"),
     }
 }
