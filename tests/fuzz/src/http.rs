@@ -2,7 +2,7 @@
 //! connection.
 
 use bossd::elector::http::answers::find;
-use bossd::elector::http::request::{Heads, MAX_HEAD, Method, Refusal, Request};
+use bossd::elector::http::request::{Heads, HttpRequest, MAX_HEAD, Method, Refusal};
 use bossd::elector::http::response::Response;
 
 use crate::draw::Draw;
@@ -34,7 +34,7 @@ pub fn run(bytes: &[u8]) {
 }
 
 /// The requests of a connection that gets the bytes in such pieces, and the refusal that ends it.
-fn requests(bytes: &[u8], piece: usize) -> (Vec<Request>, Option<Refusal>) {
+fn requests(bytes: &[u8], piece: usize) -> (Vec<HttpRequest>, Option<Refusal>) {
     let (mut heads, mut requests) = (Heads::default(), Vec::new());
     for piece in bytes.chunks(piece) {
         heads.push(piece);

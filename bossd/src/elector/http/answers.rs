@@ -10,7 +10,7 @@ use election::Epoch;
 
 use super::metrics::{self, Format};
 use super::readiness::{not_following, not_taking_part};
-use super::request::{Method, Refusal, Request};
+use super::request::{HttpRequest, Method, Refusal};
 use super::response::{EVENTS, JSON, METHODS, PLAIN, Response};
 use super::site::{Site, json};
 use super::{description, page};
@@ -27,7 +27,7 @@ pub struct Route {
     pub schema: Option<fn() -> Schema>,
     /// When the answer is 503 instead; `None` if it never is.
     pub unavailable: Option<&'static str>,
-    answer: fn(&Site, &Request, name: &[u8]) -> Response,
+    answer: fn(&Site, &HttpRequest, name: &[u8]) -> Response,
 }
 
 pub static ROUTES: [Route; 13] = [
@@ -83,13 +83,13 @@ const OPEN_METRICS: &str = "application/openmetrics-text";
 const fn route(
     path: &'static str,
     kind: &'static str,
-    answer: fn(&Site, &Request, &[u8]) -> Response,
+    answer: fn(&Site, &HttpRequest, &[u8]) -> Response,
 ) -> Route {
     Route { path, text: "", kind, schema: None, unavailable: None, answer }
 }
 
 /// Returns the response to a request. It is true at this moment, so it has to be sent at once.
-pub fn answer(request: &Request, site: &Site) -> Response {
+pub fn answer(request: &HttpRequest, site: &Site) -> Response {
     if site.is_local && request.uses_a_name() {
         return Refusal::OtherSite.into();
     }
@@ -112,7 +112,7 @@ pub fn find(path: &[u8]) -> Option<(&'static Route, &[u8])> {
 }
 
 /// The permit alone decides. It ends by itself, even while the election's thread stands still.
-fn boss(site: &Site, _: &Request, _: &[u8]) -> Response {
+fn boss(site: &Site, _: &HttpRequest, _: &[u8]) -> Response {
     if let Some(Epoch(epoch)) = site.boss() {
         return Response::line(200, &format!("boss, epoch {epoch}"));
     }
@@ -127,7 +127,7 @@ fn boss(site: &Site, _: &Request, _: &[u8]) -> Response {
     Response::line(503, &text)
 }
 
-fn follower(site: &Site, _: &Request, _: &[u8]) -> Response {
+fn follower(site: &Site, _: &HttpRequest, _: &[u8]) -> Response {
     let shown = site.shown();
     match not_following(&shown) {
         Some(why) => Response::line(503, &format!("no follower: {why}")),
@@ -138,7 +138,7 @@ fn follower(site: &Site, _: &Request, _: &[u8]) -> Response {
     }
 }
 
-fn role(site: &Site, _: &Request, name: &[u8]) -> Response {
+fn role(site: &Site, _: &HttpRequest, name: &[u8]) -> Response {
     let picture = site.picture();
     let state = &picture.snapshot.state;
     let known: Vec<&str> = state.policy.roles.iter().map(|rule| rule.name.as_str()).collect();
@@ -161,26 +161,26 @@ fn role(site: &Site, _: &Request, name: &[u8]) -> Response {
     }
 }
 
-fn health(_: &Site, _: &Request, _: &[u8]) -> Response {
+fn health(_: &Site, _: &HttpRequest, _: &[u8]) -> Response {
     Response::line(200, "bossd runs")
 }
 
-fn ready(site: &Site, _: &Request, _: &[u8]) -> Response {
+fn ready(site: &Site, _: &HttpRequest, _: &[u8]) -> Response {
     match not_taking_part(&site.shown()) {
         Some(why) => Response::line(503, &format!("not ready: {why}")),
         None => Response::line(200, "ready"),
     }
 }
 
-fn status(site: &Site, _: &Request, _: &[u8]) -> Response {
+fn status(site: &Site, _: &HttpRequest, _: &[u8]) -> Response {
     Response::new(200, JSON, site.shown().json())
 }
 
-fn history(site: &Site, _: &Request, _: &[u8]) -> Response {
+fn history(site: &Site, _: &HttpRequest, _: &[u8]) -> Response {
     Response::new(200, JSON, json(site.shown().history()))
 }
 
-fn metrics(site: &Site, request: &Request, _: &[u8]) -> Response {
+fn metrics(site: &Site, request: &HttpRequest, _: &[u8]) -> Response {
     let (format, kind) = if request.accept.contains(OPEN_METRICS) {
         (Format::OpenMetrics, "application/openmetrics-text; version=1.0.0; charset=utf-8")
     } else {
@@ -190,7 +190,7 @@ fn metrics(site: &Site, request: &Request, _: &[u8]) -> Response {
     Response::new(200, kind, text.into_bytes())
 }
 
-fn events(site: &Site, request: &Request, _: &[u8]) -> Response {
+fn events(site: &Site, request: &HttpRequest, _: &[u8]) -> Response {
     let Ok(place) = Arc::clone(&site.streams).try_acquire_owned() else {
         let text = "too many clients listen: try again later, or read /status.json";
         return Response::line(503, text).header("Retry-After", "5");
@@ -198,12 +198,12 @@ fn events(site: &Site, request: &Request, _: &[u8]) -> Response {
     Response::events(Some(place).filter(|_| request.method == Method::Get))
 }
 
-fn openapi(_: &Site, _: &Request, _: &[u8]) -> Response {
+fn openapi(_: &Site, _: &HttpRequest, _: &[u8]) -> Response {
     Response::new(200, JSON, description::document())
 }
 
 /// The page loads nothing from elsewhere, and only what is in this program.
-fn overview(site: &Site, _: &Request, _: &[u8]) -> Response {
+fn overview(site: &Site, _: &HttpRequest, _: &[u8]) -> Response {
     let html = site.render(page::render);
     Response::new(200, HTML, html.into_bytes()).header("Content-Security-Policy", POLICY)
 }
@@ -212,11 +212,11 @@ const POLICY: &str = "default-src 'none'; style-src 'self'; script-src 'self'; \
     connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; \
     frame-ancestors 'none'";
 
-fn style(_: &Site, request: &Request, _: &[u8]) -> Response {
+fn style(_: &Site, request: &HttpRequest, _: &[u8]) -> Response {
     Response::file(request, STYLE, page::STYLE)
 }
 
-fn script(_: &Site, request: &Request, _: &[u8]) -> Response {
+fn script(_: &Site, request: &HttpRequest, _: &[u8]) -> Response {
     Response::file(request, SCRIPT, page::SCRIPT)
 }
 

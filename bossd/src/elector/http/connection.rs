@@ -10,7 +10,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::task::yield_now;
 use tokio::time::{Instant, timeout, timeout_at};
 
-use super::request::{Heads, Method, Refusal, Request};
+use super::request::{Heads, HttpRequest, Method, Refusal};
 use super::response::Response;
 use super::site::Site;
 use super::{answers, events};
@@ -114,7 +114,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
     async fn next_request(
         &mut self,
         heads: &mut Heads,
-    ) -> Result<Result<Request, Refusal>, EarlyEnd> {
+    ) -> Result<Result<HttpRequest, Refusal>, EarlyEnd> {
         let Limits { idle, head, .. } = self.limits;
         // The client may have sent the next request, or a part of it, together with the last one.
         let mut has_begun = !heads.is_empty();

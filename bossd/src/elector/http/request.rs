@@ -12,7 +12,7 @@ pub const MAX_HEADERS: usize = 32;
 
 /// What a client asks for.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Request {
+pub struct HttpRequest {
     pub method: Method,
     /// Decoded, and without the query.
     pub path: Vec<u8>,
@@ -89,7 +89,7 @@ impl Heads {
     }
 
     /// Takes out the next request. Returns `None` while its head is incomplete.
-    pub fn next_request(&mut self) -> Result<Option<Request>, Refusal> {
+    pub fn next_request(&mut self) -> Result<Option<HttpRequest>, Refusal> {
         let head = self.bytes.get(..MAX_HEAD).unwrap_or(&self.bytes);
         let mut headers = [httparse::EMPTY_HEADER; MAX_HEADERS];
         let mut parsed = httparse::Request::new(&mut headers);
@@ -104,7 +104,7 @@ impl Heads {
     }
 }
 
-fn understand(parsed: &httparse::Request<'_, '_>) -> Result<Request, Refusal> {
+fn understand(parsed: &httparse::Request<'_, '_>) -> Result<HttpRequest, Refusal> {
     let method = match parsed.method {
         Some("GET") => Method::Get,
         Some("HEAD") => Method::Head,
@@ -112,7 +112,7 @@ fn understand(parsed: &httparse::Request<'_, '_>) -> Result<Request, Refusal> {
         _ => return Err(Refusal::Method),
     };
     let is_old = parsed.version == Some(0);
-    let mut request = Request {
+    let mut request = HttpRequest {
         method,
         path: decoded(parsed.path.unwrap_or_default())?,
         host: None,
@@ -168,7 +168,7 @@ fn decoded(target: &str) -> Result<Vec<u8>, Refusal> {
     Ok(decoded)
 }
 
-impl Request {
+impl HttpRequest {
     /// Returns whether the client calls this server by a name. A site can have its own name lead to
     /// a loopback address, and its pages could then read the answers in the browser of a user here.
     pub fn uses_a_name(&self) -> bool {
@@ -189,13 +189,13 @@ mod tests {
     use super::*;
 
     /// The first request, if the connection gets these bytes at once.
-    fn read(head: &str) -> Result<Option<Request>, Refusal> {
+    fn read(head: &str) -> Result<Option<HttpRequest>, Refusal> {
         let mut heads = Heads::default();
         heads.push(head.as_bytes());
         heads.next_request()
     }
 
-    fn request(head: &str) -> Request {
+    fn request(head: &str) -> HttpRequest {
         read(head).expect(head).expect(head)
     }
 

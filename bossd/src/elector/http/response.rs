@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tokio::sync::OwnedSemaphorePermit;
 
-use super::request::{Method, Refusal, Request};
+use super::request::{HttpRequest, Method, Refusal};
 use crate::clock;
 
 pub const PLAIN: &str = "text/plain; charset=utf-8";
@@ -33,7 +33,7 @@ impl Response {
     }
 
     /// A file of this program. A client may keep it, and asks each time whether it has changed.
-    pub fn file(request: &Request, kind: &str, text: &'static str) -> Self {
+    pub fn file(request: &HttpRequest, kind: &str, text: &'static str) -> Self {
         let tag = format!("\"{:08x}\"", crc32fast::hash(text.as_bytes()));
         let status = if request.has.contains(&tag) { 304 } else { 200 };
         let body = text.as_bytes().into();
@@ -148,7 +148,7 @@ mod tests {
 
     #[test]
     fn a_file_is_sent_again_only_if_it_has_changed() {
-        let request = |has: &str| Request {
+        let request = |has: &str| HttpRequest {
             method: Method::Get,
             path: b"/style.css".to_vec(),
             host: None,
