@@ -30,7 +30,7 @@ use crate::hooks::plan::{Call, HookEvent};
 /// A handle to the thread, which ends with it.
 #[derive(Debug)]
 pub(super) struct HookProcesses {
-    requests: mpsc::UnboundedSender<Request>,
+    requests: mpsc::UnboundedSender<SearchJob>,
     survivors: Survivors,
     /// The number of the last search.
     searches: Cell<u64>,
@@ -41,7 +41,7 @@ pub(super) struct HookProcesses {
 }
 
 /// The thread begins requests in their order.
-type Request = Box<dyn FnOnce(Rc<Searches>) -> Pin<Box<dyn Future<Output = ()>>> + Send>;
+type SearchJob = Box<dyn FnOnce(Rc<Searches>) -> Pin<Box<dyn Future<Output = ()>>> + Send>;
 
 struct Search<T> {
     number: u64,
@@ -70,7 +70,7 @@ impl HookProcesses {
     /// Starts the thread. No search touches the `spared` processes.
     pub(super) fn start(spared: Spared) -> io::Result<Self> {
         let runtime = runtime::Builder::new_current_thread().enable_io().build()?;
-        let (requests, mut waiting) = mpsc::unbounded_channel::<Request>();
+        let (requests, mut waiting) = mpsc::unbounded_channel::<SearchJob>();
         thread::Builder::new().name("processes".to_owned()).spawn(move || {
             LocalSet::new().block_on(&runtime, async {
                 let searches = Rc::new(Searches::new(spared));
@@ -219,7 +219,7 @@ impl HookProcesses {
         self.searches.set(number);
         let (reply, answer) = oneshot::channel();
         let survivors = self.survivors.clone();
-        let request: Request = Box::new(move |searches| {
+        let request: SearchJob = Box::new(move |searches| {
             Box::pin(async move {
                 // An error means that the transition went on without the answer.
                 if let Err(found) = reply.send(search(searches).await) {
@@ -233,7 +233,7 @@ impl HookProcesses {
 
     /// Requests work that has no result.
     fn tell(&self, work: impl FnOnce(&Searches) + Send + 'static) {
-        let request: Request = Box::new(move |searches| Box::pin(async move { work(&searches) }));
+        let request: SearchJob = Box::new(move |searches| Box::pin(async move { work(&searches) }));
         // The thread runs as long as this handle.
         let _ = self.requests.send(request);
     }
