@@ -18,7 +18,7 @@ use tracing::{debug, info, warn};
 use super::announcement::{Announcement, LONGEST, MOST_IDS, Received};
 use super::own::OwnAddress;
 use super::segment::{PATIENCE, Segment, Way};
-use super::{DiscoveryReport, Server};
+use super::{AnnouncedServer, DiscoveryReport};
 use crate::clock::now;
 use crate::elector::allowance::Allowance;
 use crate::journal;
@@ -190,7 +190,7 @@ impl Beacon {
         }
         self.latest.insert(sender.node().to_owned(), (announcement.sent_ms, now()));
         let is_plain = |char: &char| char.is_ascii_graphic();
-        let server = Server {
+        let server = AnnouncedServer {
             node: sender.node().to_owned(),
             address,
             version: announcement.version.chars().filter(is_plain).take(LONGEST_VERSION).collect(),

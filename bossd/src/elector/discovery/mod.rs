@@ -37,7 +37,7 @@ use crate::tls::TlsMaterial;
 
 /// A server that has announced itself with a valid certificate of the cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Server {
+pub struct AnnouncedServer {
     pub node: String,
     pub address: SocketAddr,
     /// The version of its bossd.
@@ -51,7 +51,7 @@ pub struct Server {
 enum DiscoveryReport {
     Server {
         way: Way,
-        server: Server,
+        server: AnnouncedServer,
     },
     /// Why announcements are impossible, or `None` if they are possible again.
     Trouble {
@@ -66,7 +66,7 @@ enum DiscoveryReport {
 #[derive(Debug, PartialEq, Eq)]
 pub enum Finding {
     Server {
-        server: Server,
+        server: AnnouncedServer,
         /// It is new, or its address has changed.
         is_news: bool,
         /// That should be logged.

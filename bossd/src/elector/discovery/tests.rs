@@ -29,7 +29,7 @@ fn report(discovery: &mut Discovery, report: DiscoveryReport) -> Option<Finding>
 
 fn announced(address: SocketAddr) -> DiscoveryReport {
     let (node, version) = ("alpha".to_owned(), "0.1.0".to_owned());
-    let server = Server { node, address, version, can_join: false };
+    let server = AnnouncedServer { node, address, version, can_join: false };
     DiscoveryReport::Server { way: Way::Broadcast, server }
 }
 

@@ -8,7 +8,7 @@ use election::{
 use tracing::info;
 
 use crate::clock;
-use crate::elector::discovery::{Finding, Server};
+use crate::elector::discovery::{AnnouncedServer, Finding};
 use crate::elector::driver::Driver;
 use crate::elector::peers::PeerAddress;
 use crate::journal;
@@ -56,8 +56,8 @@ impl Driver {
     }
 
     /// Handles an announcement. `is_logged` is set for a new server or address.
-    fn handle_server(&mut self, server: &Server, is_logged: bool) {
-        let Server { node, address, .. } = server;
+    fn handle_server(&mut self, server: &AnnouncedServer, is_logged: bool) {
+        let AnnouncedServer { node, address, .. } = server;
         if let Some(member) = self.node.state().members.find(&NodeId::new(node)) {
             if is_logged && matches!(member.address, Address::Ip(listed) if listed != *address) {
                 info!(
@@ -93,13 +93,13 @@ impl Driver {
     ) {
         self.background.note_candidate(&node, address, version.clone());
         if let (Ok(address), Some(version)) = (address.parse(), version) {
-            self.add_observer(&Server { node, address, version, can_join }, true);
+            self.add_observer(&AnnouncedServer { node, address, version, can_join }, true);
         }
     }
 
     /// Adds a new server to the cluster if this node leads and may do that. Until it is a member,
     /// each of its announcements leads here again, and one attempt to connect in a minute.
-    fn add_observer(&mut self, server: &Server, is_logged: bool) {
+    fn add_observer(&mut self, server: &AnnouncedServer, is_logged: bool) {
         let is_wanted = self.background.config().discovery.auto_join && server.can_join;
         // A voter of the first release would not understand the list (PROTOCOL.md 6).
         let is_possible = self.node.standing() == Standing::Leader

@@ -36,7 +36,7 @@ fn sent(tls: &TlsMaterial, seconds_ago: u64) -> Vec<u8> {
     datagram(&Announcement { sent_ms, ..announcement() }, tls)
 }
 
-fn server(report: Option<DiscoveryReport>) -> Server {
+fn server(report: Option<DiscoveryReport>) -> AnnouncedServer {
     match report {
         Some(DiscoveryReport::Server { server, .. }) => server,
         other => panic!("{other:?}"),
