@@ -39,7 +39,7 @@ pub async fn serve(
     let is_local = listener.local_addr()?.ip().is_loopback() && !tls;
     // Changes only at a reload, so that this thread sleeps while no client asks.
     let mut life = sources.tls.clone();
-    let mut server = Server {
+    let mut server = HttpServer {
         https: tls.then(|| Https::new(sources.tls.clone())),
         site: Arc::new(Site::new(sources, is_local)),
         limits,
@@ -69,7 +69,7 @@ pub async fn serve(
     }
 }
 
-struct Server {
+struct HttpServer {
     site: Arc<Site>,
     https: Option<Https>,
     limits: Limits,
@@ -81,7 +81,7 @@ struct Connected {
     patience: Arc<Patience>,
 }
 
-impl Server {
+impl HttpServer {
     /// Starts a task for the connection.
     fn admit(&mut self, stream: TcpStream, from: SocketAddr) {
         self.clients.retain(|client| !client.task.is_finished());
