@@ -87,7 +87,7 @@ pub struct Discovery {
     /// With the trouble of each, if it has one.
     ways: Vec<(Way, Option<String>)>,
     /// The latest announcement of each server.
-    servers: BTreeMap<String, Heard>,
+    servers: BTreeMap<String, Sighting>,
     /// Limits the log lines about new addresses. Two servers may announce themselves with the same
     /// name in turn, as copies of a virtual machine do.
     lines: Allowance,
@@ -105,7 +105,7 @@ struct DnsResults {
     is_asking: bool,
 }
 
-struct Heard {
+struct Sighting {
     address: SocketAddr,
     way: Way,
     at: Moment,
@@ -204,7 +204,7 @@ impl Discovery {
     pub fn next(&mut self, now: Moment) -> Option<Finding> {
         Some(match self.reports.try_recv().ok()? {
             DiscoveryReport::Server { way, server } => {
-                let heard = Heard { address: server.address, way, at: now };
+                let heard = Sighting { address: server.address, way, at: now };
                 if self.servers.len() >= MOST_SERVERS {
                     self.servers.clear();
                 }
@@ -255,7 +255,7 @@ impl Discovery {
         });
         let ways = self.ways.iter().map(|(way, trouble)| {
             let recent =
-                |heard: &&Heard| heard.way == *way && heard.at.elapsed(now) < RECENT.times(3);
+                |heard: &&Sighting| heard.way == *way && heard.at.elapsed(now) < RECENT.times(3);
             model::Discovery {
                 by: way.name().to_owned(),
                 at: way.destination().to_string(),
