@@ -55,12 +55,12 @@ pub(super) struct Says {
     /// The number of its last message.
     number: u64,
     allowance: Allowance,
-    heard: BTreeMap<String, Heard>,
+    heard: BTreeMap<String, SenderState>,
     ignored: Allowance,
 }
 
 /// The messages of another member.
-struct Heard {
+struct SenderState {
     /// The last number of each of its processes.
     sessions: VecDeque<(u64, u64)>,
     allowance: Allowance,
@@ -93,7 +93,7 @@ impl Says {
             // Most of them are no longer members.
             self.heard.clear();
         }
-        let heard = self.heard.entry(said.from.clone()).or_insert_with(|| Heard {
+        let heard = self.heard.entry(said.from.clone()).or_insert_with(|| SenderState {
             sessions: VecDeque::new(),
             allowance: Allowance::new(ACCEPTED_AT_ONCE, BETWEEN, now),
         });
@@ -101,7 +101,7 @@ impl Says {
     }
 }
 
-impl Heard {
+impl SenderState {
     fn is_new(&mut self, said: &Said) -> bool {
         let known = self.sessions.iter_mut().find(|(session, _)| *session == said.session);
         if let Some((_, last)) = known {
