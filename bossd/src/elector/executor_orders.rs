@@ -10,9 +10,9 @@ use tokio::sync::{oneshot, watch};
 use crate::clock::pause;
 
 /// A handle for orders of the type `O` with answers of the type `A`, about things of the type `K`.
-pub struct ExecutorOrders<O, A, K>(Arc<Shared<O, A, K>>);
+pub struct ExecutorOrders<O, A, K>(Arc<OrdersInner<O, A, K>>);
 
-struct Shared<O, A, K> {
+struct OrdersInner<O, A, K> {
     /// Forwards an order. Returns false if nothing accepts it.
     forward: Box<dyn Fn(u64, O) -> bool + Send + Sync>,
     state: Mutex<State<A>>,
@@ -37,7 +37,7 @@ impl<O, A, K> ExecutorOrders<O, A, K> {
     pub fn new(forward: impl Fn(u64, O) -> bool + Send + Sync + 'static) -> Self {
         let state = Mutex::new(State { asked: 0, waiting: BTreeMap::new() });
         let known = watch::Sender::new(Arc::from([]));
-        Self(Arc::new(Shared { forward: Box::new(forward), state, known }))
+        Self(Arc::new(OrdersInner { forward: Box::new(forward), state, known }))
     }
 
     /// Sets all things that the executor has.
