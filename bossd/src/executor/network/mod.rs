@@ -213,7 +213,7 @@ impl Network {
         let _ = neighbours.hear(addresses);
         let (link, orders) = Link::new()?;
         let (wake, permit, news) = (link.wake.clone(), self.permit.clone(), self.news.clone());
-        let shared = thread::Shared { orders, wake, permit, news };
+        let shared = thread::ThreadChannels { orders, wake, permit, news };
         thread::start(shared, neighbours, self.is_realtime)?;
         // Only the permit's loop starts it.
         let _ = self.link.set(link);

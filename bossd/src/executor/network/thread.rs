@@ -23,7 +23,7 @@ use super::{NetworkNews, NetworkOrder, PermitEnd};
 use crate::{clock, sys};
 
 /// What the thread shares with the permit's loop.
-pub(super) struct Shared {
+pub(super) struct ThreadChannels {
     pub(super) orders: mpsc::Receiver<NetworkOrder>,
     /// Becomes readable when there is an order.
     pub(super) wake: Arc<EventFd>,
@@ -32,7 +32,11 @@ pub(super) struct Shared {
 }
 
 /// Starts the thread. It ends with [`NetworkOrder::End`].
-pub(super) fn start(shared: Shared, neighbours: Neighbours, is_realtime: bool) -> io::Result<()> {
+pub(super) fn start(
+    shared: ThreadChannels,
+    neighbours: Neighbours,
+    is_realtime: bool,
+) -> io::Result<()> {
     let run = move || {
         // It never waits for a child process, unlike the permit's loop.
         if is_realtime && let Err(why) = sys::become_realtime() {
@@ -45,7 +49,7 @@ pub(super) fn start(shared: Shared, neighbours: Neighbours, is_realtime: bool) -
 }
 
 struct NetworkThread {
-    shared: Shared,
+    shared: ThreadChannels,
     holder: Holder,
     /// `None` until a socket could be opened.
     kernel: Option<Kernel>,
