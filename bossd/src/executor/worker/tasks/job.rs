@@ -9,7 +9,7 @@ use election::Span;
 use tokio::sync::watch;
 use tracing::{info, warn};
 
-use super::Shared;
+use super::TaskContext;
 use super::output::RunFollower;
 use super::schedule::{News, Next, Schedule, StopManner};
 use crate::clock;
@@ -55,7 +55,7 @@ impl Job {
 
     /// Runs the task whenever it is due. A task that was removed waits until there is one with the same
     /// name.
-    pub(super) async fn serve(self: Rc<Self>, shared: Rc<Shared>) {
+    pub(super) async fn serve(self: Rc<Self>, shared: Rc<TaskContext>) {
         let mut news = self.schedule.subscribe();
         loop {
             let next = news.borrow_and_update().next();
@@ -74,7 +74,7 @@ impl Job {
         }
     }
 
-    async fn run(self: &Rc<Self>, shared: &Shared) {
+    async fn run(self: &Rc<Self>, shared: &TaskContext) {
         self.update(|schedule| schedule.begin(clock::wall_s()));
         shared.has_changed();
         let task = self.look(|schedule| schedule.config.clone());

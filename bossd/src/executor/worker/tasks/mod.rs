@@ -41,10 +41,10 @@ pub(super) fn work(news: &News, spared: &Spared) -> Option<Box<dyn Work>> {
     Some(Box::new(Tasks::new(news, spared)))
 }
 
-struct Tasks(Rc<Shared>);
+struct Tasks(Rc<TaskContext>);
 
 /// What all tasks share.
-struct Shared {
+struct TaskContext {
     news: News,
     spared: Spared,
     config: RefCell<Option<Rc<Config>>>,
@@ -63,7 +63,7 @@ struct Shared {
 
 impl Tasks {
     fn new(news: &News, spared: &Spared) -> Self {
-        let tasks = Rc::new(Shared {
+        let tasks = Rc::new(TaskContext {
             news: news.clone(),
             spared: spared.clone(),
             config: RefCell::default(),
@@ -142,7 +142,7 @@ impl Drop for Tasks {
     }
 }
 
-impl Shared {
+impl TaskContext {
     /// After a change of the configuration: puts the saved changes into effect, the first time, and
     /// forgets those of tasks that were removed.
     async fn restore(self: Rc<Self>) {
