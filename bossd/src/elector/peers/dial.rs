@@ -17,7 +17,7 @@ use super::{PeerEvent, random, transport};
 
 /// The address to dial, and the address of this host to dial from. `None` lets the system choose.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Route {
+pub(super) struct DialAddresses {
     to: SocketAddr,
     from: Option<IpAddr>,
 }
@@ -28,19 +28,19 @@ pub(super) async fn find_route(
     shared: &PeerLayer,
     peer: &PeerState,
     found: Option<SocketAddr>,
-) -> Result<Route, Setback> {
+) -> Result<DialAddresses, Setback> {
     let to = match found {
         Some(found) => found,
         None => resolve(shared, peer).await?,
     };
-    Ok(Route { to, from: source(shared, peer, to).await })
+    Ok(DialAddresses { to, from: source(shared, peer, to).await })
 }
 
 /// Connects to the peer and exchanges Hello and Welcome.
 pub(super) async fn dial(
     shared: &PeerLayer,
     peer: &PeerState,
-    Route { to, from }: Route,
+    DialAddresses { to, from }: DialAddresses,
 ) -> Result<CandidateConnection, Setback> {
     let name = &peer.name;
     let identity = Identity::new(&shared.settings.cluster, name).expect("names were checked");
