@@ -140,7 +140,7 @@ impl Driver {
         };
         let leader = self.node.snapshot(now).leader;
         let reach = |name: &NodeId| self.peers.reach(name.as_str(), kind::SAY);
-        let route = Route::new(&state.members, &me, leader.as_ref(), reach);
+        let route = Recipients::new(&state.members, &me, leader.as_ref(), reach);
         let frame = |pass_on| Frame::new(kind::SAY, to_bytes(&Said { pass_on, ..said.clone() }));
         let (plain, to_pass_on) = (frame(false), frame(true));
         for other in route.others.iter().filter(|other| other.reach == Reach::Ready) {
@@ -222,7 +222,7 @@ fn check(peer: &str, me: &NodeId, members: &Members, said: &Said) -> Result<(), 
 }
 
 /// The members that get a message of this node.
-struct Route<'m> {
+struct Recipients<'m> {
     /// All members to which this node should have a connection.
     others: Vec<Other<'m>>,
     /// The member that passes the message on to the rest.
@@ -235,7 +235,7 @@ struct Other<'m> {
     reach: Reach,
 }
 
-impl<'m> Route<'m> {
+impl<'m> Recipients<'m> {
     fn new(
         members: &'m Members,
         me: &NodeId,

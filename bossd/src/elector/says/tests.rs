@@ -87,7 +87,7 @@ fn the_answer_names_who_has_got_the_message_and_who_has_not() {
             let known = reach.iter().find(|(known, _)| *known == name.as_str());
             known.map_or(Reach::Away, |(_, reach)| *reach)
         };
-        Route::new(&members, &me, leader.as_ref(), reach).text(&me)
+        Recipients::new(&members, &me, leader.as_ref(), reach).text(&me)
     };
     let (ready, old, busy) = (Reach::Ready, Reach::Old, Reach::Busy);
     assert_eq!(
@@ -111,7 +111,7 @@ fn the_answer_names_who_has_got_the_message_and_who_has_not() {
     );
     let alone = members.iter().take(1).map(|(name, member)| (name.clone(), member.clone()));
     let (alone, me) = (Members::new(alone).expect("valid"), NodeId::new("alpha"));
-    let text = Route::new(&alone, &me, None, |_| Reach::Away).text(&me);
+    let text = Recipients::new(&alone, &me, None, |_| Reach::Away).text(&me);
     assert_eq!(text, "alpha is the only member, and has got it");
 }
 
