@@ -30,7 +30,7 @@ const FIRST_PAUSE: Span = Span::from_secs(10);
 const FAILURES_TOLD: u32 = 2;
 
 pub(crate) struct Renewal {
-    step: Step,
+    step: RenewalStage,
     /// When the next check is due, or when the present step has taken too long.
     due: Moment,
     /// The number of attempts in a row that have failed, and why the last one did.
@@ -43,7 +43,7 @@ pub(crate) struct Renewal {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-enum Step {
+enum RenewalStage {
     Waiting,
     /// The executor creates a key.
     Requesting,
@@ -55,7 +55,7 @@ enum Step {
 
 impl Renewal {
     pub(crate) fn new(now: Moment, seed: u64) -> Self {
-        let (step, failures, why) = (Step::Waiting, 0, None);
+        let (step, failures, why) = (RenewalStage::Waiting, 0, None);
         let mut new = Self { step, due: now, failures, why, is_hurried: false, seed };
         new.due = now.plus(new.spread(SOON));
         new
@@ -70,7 +70,7 @@ impl Renewal {
     /// Checks the certificate soon, unless an attempt has failed. During a step, the check follows
     /// after its success.
     fn hurry(&mut self, now: Moment) {
-        self.is_hurried = self.step != Step::Waiting;
+        self.is_hurried = self.step != RenewalStage::Waiting;
         if self.failures == 0 {
             self.check_soon(now);
         }
@@ -79,16 +79,16 @@ impl Renewal {
     /// Checks the certificate soon, also after a failure. A reload may mean that an operator has
     /// removed the cause.
     pub(in crate::elector) fn check_soon(&mut self, now: Moment) {
-        if self.step == Step::Waiting {
+        if self.step == RenewalStage::Waiting {
             self.due = self.due.earliest(now.plus(self.spread(SOON)));
         }
     }
 
     fn check_later(&mut self, now: Moment, between: Span) {
-        (self.step, self.due) = (Step::Waiting, now.plus(self.spread(between)));
+        (self.step, self.due) = (RenewalStage::Waiting, now.plus(self.spread(between)));
     }
 
-    fn begin(&mut self, now: Moment, step: Step) {
+    fn begin(&mut self, now: Moment, step: RenewalStage) {
         (self.step, self.due) = (step, now.plus(PATIENCE));
     }
 
@@ -105,7 +105,7 @@ impl Renewal {
     /// The answer of a lost member does not come. Members reconnect while the authority is replaced,
     /// so this is no failure.
     pub(super) fn lost(&mut self, now: Moment, member: &str) {
-        if self.step == Step::Asked(member.to_owned()) {
+        if self.step == RenewalStage::Asked(member.to_owned()) {
             self.check_later(now, SOON);
         }
     }
@@ -140,11 +140,11 @@ impl Driver {
             return;
         }
         let why = match &self.renewal.step {
-            Step::Waiting => return self.check_certificate(now),
-            Step::Requesting | Step::Installing => {
+            RenewalStage::Waiting => return self.check_certificate(now),
+            RenewalStage::Requesting | RenewalStage::Installing => {
                 format!("the disk with the certificate files has not answered for {PATIENCE}")
             }
-            Step::Asked(member) => format!("{member} has not answered for {PATIENCE}"),
+            RenewalStage::Asked(member) => format!("{member} has not answered for {PATIENCE}"),
         };
         self.renewal_failed(now, &why);
     }
@@ -162,7 +162,7 @@ impl Driver {
             self.renewal.succeed(now, between);
             self.report_renewal();
         } else if has_signer {
-            self.renewal.begin(now, Step::Requesting);
+            self.renewal.begin(now, RenewalStage::Requesting);
             self.executor.send(ToExecutor::Renewal(RenewalOrder::Request));
         } else {
             self.renewal.check_later(now, between);
@@ -172,7 +172,7 @@ impl Driver {
     pub(crate) fn handle_renewal_news(&mut self, news: RenewalNews) {
         let now = clock::now();
         match news {
-            RenewalNews::Requested(_) if self.renewal.step != Step::Requesting => {}
+            RenewalNews::Requested(_) if self.renewal.step != RenewalStage::Requesting => {}
             RenewalNews::Requested(Err(why)) => self.renewal_failed(now, &why),
             RenewalNews::Requested(Ok(request)) => {
                 let me = self.background.me().to_string();
@@ -181,7 +181,7 @@ impl Driver {
                     // It was lost meanwhile.
                     return self.renewal.check_later(now, SOON);
                 };
-                self.renewal.begin(now, Step::Asked(signer.clone()));
+                self.renewal.begin(now, RenewalStage::Asked(signer.clone()));
                 if signer == me {
                     self.handle_renewal_asked(&me, request);
                 } else {
@@ -191,7 +191,7 @@ impl Driver {
                 }
             }
             RenewalNews::Signed { node, answer } => self.answer_renewal(&node, answer),
-            RenewalNews::Installed(_) if self.renewal.step != Step::Installing => {}
+            RenewalNews::Installed(_) if self.renewal.step != RenewalStage::Installing => {}
             RenewalNews::Installed(Err(why)) => self.renewal_failed(now, &why),
             RenewalNews::Installed(Ok(())) => self.renewal_succeeded(now),
             RenewalNews::Offer(offer) => {
@@ -208,12 +208,12 @@ impl Driver {
     /// Handles the answer of the member that was asked, which may be this node.
     pub(crate) fn handle_renewed(&mut self, member: &str, answer: RenewalAnswer) {
         let now = clock::now();
-        if self.renewal.step != Step::Asked(member.to_owned()) {
+        if self.renewal.step != RenewalStage::Asked(member.to_owned()) {
             return;
         }
         match answer {
             Ok(new) => {
-                self.renewal.begin(now, Step::Installing);
+                self.renewal.begin(now, RenewalStage::Installing);
                 self.executor.send(ToExecutor::Renewal(RenewalOrder::Install(new)));
             }
             Err(why) => {
@@ -333,7 +333,7 @@ mod tests {
     #[test]
     fn a_stage_that_begins_during_a_renewal_is_noticed_right_after_it() {
         let mut renewal = Renewal::new(at(0), 0);
-        renewal.begin(at(10), Step::Installing);
+        renewal.begin(at(10), RenewalStage::Installing);
         renewal.hurry(at(11));
         assert_eq!(renewal.due, at(10).plus(PATIENCE), "one step at a time");
         renewal.succeed(at(12), EVERY);
@@ -345,7 +345,7 @@ mod tests {
     #[test]
     fn a_request_to_a_member_that_is_lost_is_made_again_soon() {
         let mut renewal = Renewal::new(at(0), 0);
-        renewal.begin(at(10), Step::Asked("alpha".to_owned()));
+        renewal.begin(at(10), RenewalStage::Asked("alpha".to_owned()));
         renewal.lost(at(11), "gamma");
         assert_eq!(renewal.due, at(10).plus(PATIENCE));
         renewal.lost(at(11), "alpha");
