@@ -73,7 +73,7 @@ pub(super) struct Spot {
 
 /// What the thread has to ask the kernel next. It reports the result with the method in brackets.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) enum Step {
+pub(super) enum KernelStep {
     /// Remove this address ([`Holder::handle_removed`]).
     Remove(Spot),
     /// List all interfaces and addresses ([`Holder::handle_list`]).
@@ -221,23 +221,23 @@ impl Holder {
 
     /// Returns what the thread has to do next. Removals come first. Once nothing is left to do for
     /// an order, it is answered.
-    pub(super) fn next_step(&mut self, now: Moment) -> Option<Step> {
+    pub(super) fn next_step(&mut self, now: Moment) -> Option<KernelStep> {
         let is_due = |failed: &Option<Refusal>| {
             failed.as_ref().is_none_or(|failed| failed.again().over_when_either(now))
         };
         let mut ours = self.ours.iter();
         let gone = ours.find(|(spot, failed)| is_due(failed) && !self.is_wanted(spot, now));
         if let Some((spot, _)) = gone {
-            return Some(Step::Remove(*spot));
+            return Some(KernelStep::Remove(*spot));
         }
         self.answer_removals();
         if self.list_at.is_some_and(|at| at.over_when_either(now)) {
-            return Some(Step::List);
+            return Some(KernelStep::List);
         }
         if let Some((spot, options)) = self.next_to_set(now) {
             // Even if the answer is lost.
             self.ours.insert(spot, None);
-            return Some(Step::Set(spot, options));
+            return Some(KernelStep::Set(spot, options));
         }
         self.answer_sets(now);
         None

@@ -14,7 +14,7 @@ use nix::sys::eventfd::EventFd;
 use tokio::sync::mpsc::UnboundedSender;
 use tracing::debug;
 
-use super::holder::{Holder, Step};
+use super::holder::{Holder, KernelStep};
 use super::host::HostFiles;
 use super::kernel::Kernel;
 use super::message;
@@ -59,7 +59,7 @@ struct NetworkThread {
 impl NetworkThread {
     fn run(mut self) {
         // The first orders need to know the interfaces.
-        self.carry_out(Step::List);
+        self.carry_out(KernelStep::List);
         while self.take_orders() {
             // Read after the orders: each has set it before.
             self.holder.set_permit(self.shared.permit.get());
@@ -94,18 +94,18 @@ impl NetworkThread {
         }
     }
 
-    fn carry_out(&mut self, step: Step) {
+    fn carry_out(&mut self, step: KernelStep) {
         match step {
-            Step::List => {
+            KernelStep::List => {
                 let listed = self.kernel().and_then(Kernel::list);
                 self.holder.handle_list(clock::now(), listed);
             }
-            Step::Remove(spot) => {
+            KernelStep::Remove(spot) => {
                 let write = |number| message::remove(number, spot.interface, spot.address);
                 let result = self.kernel().and_then(|kernel| kernel.ask(write));
                 self.holder.handle_removed(clock::now(), spot, result);
             }
-            Step::Set(spot, options) => {
+            KernelStep::Set(spot, options) => {
                 let write = |number| message::add(number, spot.interface, spot.address, &options);
                 let result = self.kernel().and_then(|kernel| kernel.ask(write));
                 self.holder.handle_set(clock::now(), spot, result);

@@ -12,7 +12,7 @@ use crate::executor::network::boss_address::{BossAddress, Refusal};
 use crate::executor::network::message::{FoundAddress, Interface, Message};
 
 impl Holder {
-    /// Handles the result of [`Step::Remove`].
+    /// Handles the result of [`KernelStep::Remove`].
     pub(in super::super) fn handle_removed(
         &mut self,
         now: Moment,
@@ -40,7 +40,7 @@ impl Holder {
         }
     }
 
-    /// Handles the result of [`Step::Set`].
+    /// Handles the result of [`KernelStep::Set`].
     pub(in super::super) fn handle_set(
         &mut self,
         now: Moment,
@@ -67,7 +67,7 @@ impl Holder {
         }
     }
 
-    /// Handles the result of [`Step::List`].
+    /// Handles the result of [`KernelStep::List`].
     pub(in super::super) fn handle_list(&mut self, now: Moment, result: Result<Listed, Errno>) {
         let Listed { interfaces, addresses } = match result {
             Ok(listed) => listed,

@@ -5,7 +5,7 @@ use election::{Epoch, Moment, Span};
 use nix::errno::Errno;
 use tokio::sync::oneshot;
 
-use super::super::{Holder, Listed, Spot, Step, spot_of};
+use super::super::{Holder, KernelStep, Listed, Spot, spot_of};
 use crate::config::{AddressConfig, AddressOptions, VirtualIp};
 use crate::executor::network::frame::Mac;
 use crate::executor::network::host::HostFiles;
@@ -115,15 +115,15 @@ impl Host {
     pub(super) fn go(&mut self) {
         while let Some(step) = self.holder.next_step(self.now) {
             match step {
-                Step::List => {
+                KernelStep::List => {
                     let (interfaces, addresses) = (self.interfaces.clone(), self.addresses.clone());
                     self.holder.handle_list(self.now, Ok(Listed { interfaces, addresses }));
                 }
-                Step::Remove(spot) => {
+                KernelStep::Remove(spot) => {
                     let result = self.change(spot, "-");
                     self.holder.handle_removed(self.now, spot, result);
                 }
-                Step::Set(spot, _) => {
+                KernelStep::Set(spot, _) => {
                     let result = self.change(spot, "+");
                     self.holder.handle_set(self.now, spot, result);
                 }
