@@ -38,7 +38,7 @@ pub(super) struct CandidateConnection {
     pub(super) facts: ConnectionFacts,
 }
 
-pub(super) struct Link {
+pub(super) struct PeerLink {
     shared: Arc<PeerLayer>,
     peer: Arc<PeerState>,
     inbox: mpsc::Receiver<CandidateConnection>,
@@ -67,7 +67,7 @@ enum LinkEvent {
     Nothing,
 }
 
-impl Link {
+impl PeerLink {
     pub(super) fn new(
         shared: Arc<PeerLayer>,
         peer: Arc<PeerState>,

@@ -7,7 +7,7 @@ use std::sync::{Arc, PoisonError};
 use tokio::sync::{mpsc, oneshot};
 use tracing::info;
 
-use super::link::{CandidateConnection, Link};
+use super::link::{CandidateConnection, PeerLink};
 use super::state::PeerState;
 use super::{PeerAddress, Peers};
 
@@ -92,7 +92,7 @@ impl Peers {
     fn start_link(&mut self, state: Arc<PeerState>, inbox: mpsc::Receiver<CandidateConnection>) {
         let (alive, ended) = oneshot::channel();
         let before = self.links.insert(state.name.clone(), ended);
-        let link = Link::new(Arc::clone(&self.shared), state, inbox);
+        let link = PeerLink::new(Arc::clone(&self.shared), state, inbox);
         self.tasks.spawn(async move {
             let _alive = alive;
             // If the member was removed a moment ago, its old link still closes the connection.
