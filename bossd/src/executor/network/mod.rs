@@ -46,7 +46,7 @@ const PROTOCOL: u8 = 98;
 /// do: a host without virtual addresses has none.
 #[derive(Debug, Clone)]
 pub(super) struct Network {
-    link: Arc<OnceLock<Link>>,
+    link: Arc<OnceLock<ThreadHandle>>,
     permit: Arc<PermitEnd>,
     news: UnboundedSender<NetworkNews>,
     is_realtime: bool,
@@ -54,7 +54,7 @@ pub(super) struct Network {
 
 /// The way to the running thread.
 #[derive(Debug)]
-struct Link {
+struct ThreadHandle {
     orders: mpsc::Sender<NetworkOrder>,
     /// Wakes the thread, which waits for the kernel's messages at the same time.
     wake: Arc<EventFd>,
@@ -211,7 +211,7 @@ impl Network {
         // sockets. A clean-up does not have to wait for that. If it fails, the thread tries again.
         let mut neighbours = Neighbours::default();
         let _ = neighbours.hear(addresses);
-        let (link, orders) = Link::new()?;
+        let (link, orders) = ThreadHandle::new()?;
         let (wake, permit, news) = (link.wake.clone(), self.permit.clone(), self.news.clone());
         let shared = thread::ThreadChannels { orders, wake, permit, news };
         thread::start(shared, neighbours, self.is_realtime)?;
@@ -231,13 +231,13 @@ impl Network {
     #[cfg(test)]
     pub(super) fn of_test() -> (Self, mpsc::Receiver<NetworkOrder>) {
         let (network, _news) = Self::new(false);
-        let (link, orders) = Link::new().expect("a descriptor");
+        let (link, orders) = ThreadHandle::new().expect("a descriptor");
         network.link.set(link).expect("it is new");
         (network, orders)
     }
 }
 
-impl Link {
+impl ThreadHandle {
     fn new() -> io::Result<(Self, mpsc::Receiver<NetworkOrder>)> {
         let wake = EventFd::from_flags(EfdFlags::EFD_CLOEXEC | EfdFlags::EFD_NONBLOCK)?;
         let (orders, receiver) = mpsc::channel();
@@ -251,7 +251,7 @@ impl Link {
     }
 }
 
-impl Drop for Link {
+impl Drop for ThreadHandle {
     fn drop(&mut self) {
         self.send(NetworkOrder::End);
     }
