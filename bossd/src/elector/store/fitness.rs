@@ -30,7 +30,7 @@ const AFTER_FAILED: Span = Span::from_secs(600);
 
 /// The result of a check.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub(super) struct Verdict {
+pub(super) struct FitnessResult {
     pub(super) address: String,
     /// In seconds since 1970.
     pub(super) checked_s: u64,
@@ -45,7 +45,7 @@ pub(super) struct Verdict {
 pub(super) async fn examine<S: Store + 'static>(
     store: Rc<S>,
     address: &str,
-) -> Result<Verdict, String> {
+) -> Result<FitnessResult, String> {
     let result = check(store).await;
     if let Err(unfit) = &result
         && !unfit.is_proven()
@@ -56,7 +56,7 @@ pub(super) async fn examine<S: Store + 'static>(
         let ms = result.as_ref().map_or(0, |figures| figure(figures).as_millis());
         u64::try_from(ms).unwrap_or(u64::MAX)
     };
-    Ok(Verdict {
+    Ok(FitnessResult {
         address: address.to_owned(),
         checked_s: clock::wall_s(),
         typical_ms: ms(|figures| figures.typical),
@@ -66,13 +66,13 @@ pub(super) async fn examine<S: Store + 'static>(
 }
 
 /// Returns the last verdict on the store with this address. A damaged file counts as none.
-pub(super) fn recall(directory: &Path, address: &str) -> Option<Verdict> {
+pub(super) fn recall(directory: &Path, address: &str) -> Option<FitnessResult> {
     let text = fs::read_to_string(directory.join(FILE)).ok()?;
-    serde_json::from_str(&text).ok().filter(|verdict: &Verdict| verdict.address == address)
+    serde_json::from_str(&text).ok().filter(|verdict: &FitnessResult| verdict.address == address)
 }
 
 /// Keeps a verdict durably.
-pub(super) fn keep(directory: &Path, verdict: &Verdict) -> io::Result<()> {
+pub(super) fn keep(directory: &Path, verdict: &FitnessResult) -> io::Result<()> {
     let temporary = directory.join(TEMPORARY);
     let mut file =
         OpenOptions::new().create(true).truncate(true).write(true).mode(0o600).open(&temporary)?;
@@ -85,7 +85,7 @@ pub(super) fn keep(directory: &Path, verdict: &Verdict) -> io::Result<()> {
 
 /// What this server knows of the checks, and when the next one is due.
 pub(super) struct Fitness {
-    verdict: Option<Verdict>,
+    verdict: Option<FitnessResult>,
     /// Why the last check has found nothing out.
     trouble: Option<String>,
     failures: u32,
@@ -101,12 +101,12 @@ impl Fitness {
     }
 
     /// Handles the last verdict of an earlier elector.
-    pub(super) fn recalled(&mut self, verdict: Option<Verdict>) {
+    pub(super) fn recalled(&mut self, verdict: Option<FitnessResult>) {
         (self.verdict, self.is_busy) = (verdict, false);
     }
 
     /// Handles the end of a check.
-    pub(super) fn checked(&mut self, now: Moment, result: Result<Verdict, String>) {
+    pub(super) fn checked(&mut self, now: Moment, result: Result<FitnessResult, String>) {
         self.is_busy = false;
         let pause = match result {
             Ok(verdict) => {
@@ -143,7 +143,7 @@ impl Fitness {
         wall_s: u64,
         all_are_here: impl FnOnce() -> bool,
     ) -> bool {
-        let is_recent = |verdict: &Verdict| {
+        let is_recent = |verdict: &FitnessResult| {
             verdict.unfit.is_none() && wall_s.abs_diff(verdict.checked_s) < WEEK
         };
         if self.is_busy
@@ -178,9 +178,9 @@ mod tests {
 
     const NOW_S: u64 = 2_000_000_000;
 
-    fn verdict(checked_s: u64, unfit: Option<&str>) -> Verdict {
+    fn verdict(checked_s: u64, unfit: Option<&str>) -> FitnessResult {
         let (address, unfit) = ("s3:https://127.0.0.1:9/a/b".to_owned(), unfit.map(str::to_owned));
-        Verdict { address, checked_s, unfit, typical_ms: 40, longest_ms: 70 }
+        FitnessResult { address, checked_s, unfit, typical_ms: 40, longest_ms: 70 }
     }
 
     fn at(seconds: u64) -> Moment {

@@ -13,7 +13,7 @@ use tokio::sync::mpsc::{self, UnboundedReceiver, UnboundedSender};
 use tokio::task::{LocalSet, spawn_blocking, spawn_local};
 use tracing::info;
 
-use super::fitness::{self, FILE, Verdict};
+use super::fitness::{self, FILE, FitnessResult};
 use super::program::{ProgramStore, Programs};
 use crate::clock;
 use crate::elector::look_ups::LookUps;
@@ -64,9 +64,9 @@ pub(in crate::elector) struct StoreNews {
 pub(super) enum StoreResult {
     /// The answer to the request with this id.
     Answer(u64, StoreAnswer),
-    Recalled(Option<Verdict>),
+    Recalled(Option<FitnessResult>),
     /// The end of a check. An error says why it has found nothing out.
-    Checked(Result<Verdict, String>),
+    Checked(Result<FitnessResult, String>),
 }
 
 /// What the thread works with.
@@ -150,13 +150,13 @@ impl OpenRecord {
         }
     }
 
-    async fn recall(&self, helpers: &Helpers) -> Option<Verdict> {
+    async fn recall(&self, helpers: &Helpers) -> Option<FitnessResult> {
         let (directory, address) = (helpers.directory.clone(), self.access.text.place.clone());
         let read = spawn_blocking(move || fitness::recall(&directory, &address));
         read.await.ok().flatten()
     }
 
-    async fn check(&self, helpers: &Helpers) -> Result<Verdict, String> {
+    async fn check(&self, helpers: &Helpers) -> Result<FitnessResult, String> {
         let object = StoreObject::open(&self.access, Some(&self.access.check), helpers)?;
         let verdict = fitness::examine(Rc::new(object), &self.access.text.place).await?;
         let (directory, kept) = (helpers.directory.clone(), verdict.clone());

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use election::{ClusterId, ClusterState, Incarnation, Record, Tag};
 
 use super::*;
-use crate::elector::store::fitness::Verdict;
+use crate::elector::store::fitness::FitnessResult;
 use crate::elector::view::explain::tests::{restarted_node, snapshot};
 
 fn beta() -> Node {
@@ -16,9 +16,9 @@ fn seat() -> Seat {
     Seat::new(1, NodeId::new("gamma"), "s3:https://127.0.0.1:9/bucket/web".to_owned())
 }
 
-fn verdict(unfit: Option<&str>) -> Verdict {
+fn verdict(unfit: Option<&str>) -> FitnessResult {
     let unfit = unfit.map(str::to_owned);
-    Verdict { address: seat().address, checked_s: 1, unfit, typical_ms: 1, longest_ms: 2 }
+    FitnessResult { address: seat().address, checked_s: 1, unfit, typical_ms: 1, longest_ms: 2 }
 }
 
 #[test]
