@@ -9,7 +9,7 @@ use election::{Moment, Span};
 
 use crate::clock;
 use crate::config::{CheckConfig, CheckKind, Config};
-use crate::executor::worker::checks::verdict::Verdict;
+use crate::executor::worker::checks::verdict::CheckVerdict;
 
 #[derive(Debug, Default)]
 pub(super) struct Interfaces {
@@ -25,7 +25,7 @@ pub(super) struct Interfaces {
 #[derive(Debug)]
 struct InterfaceCheck {
     interface: String,
-    verdict: Verdict,
+    verdict: CheckVerdict,
 }
 
 impl Interfaces {
@@ -79,7 +79,7 @@ impl Interfaces {
         let checks = checks.filter_map(|check| match &check.kind {
             CheckKind::Interface(interface) => Some(InterfaceCheck {
                 interface: interface.clone(),
-                verdict: Verdict::new(check, clock::wall_s()),
+                verdict: CheckVerdict::new(check, clock::wall_s()),
             }),
             _ => None,
         });

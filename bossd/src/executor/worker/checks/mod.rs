@@ -24,7 +24,7 @@ use crate::clock;
 use crate::config::{CheckConfig, CheckKind, Config};
 use crate::executor::runner::tree::Spared;
 use unit::Systemd;
-use verdict::Verdict;
+use verdict::CheckVerdict;
 
 /// What one look has seen: a success, with the last line of the program's output, or what is wrong.
 type Look = Result<Option<String>, String>;
@@ -61,7 +61,7 @@ trait CheckSource {
 
 /// Tells the executor what the looks mean.
 struct Reporter {
-    verdict: Verdict,
+    verdict: CheckVerdict,
     news: News,
 }
 
@@ -93,7 +93,7 @@ impl Checks {
         before: Option<JoinHandle<()>>,
     ) -> RunningCheck {
         let (wanted, mut stop) = watch::channel(());
-        let verdict = Verdict::new(check, clock::wall_s());
+        let verdict = CheckVerdict::new(check, clock::wall_s());
         let reporter = Reporter { verdict, news: self.news.clone() };
         let (check, config) = (check.clone(), config.clone());
         let (spared, systemd) = (self.spared.clone(), self.systemd.clone());

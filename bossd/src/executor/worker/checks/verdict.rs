@@ -7,7 +7,7 @@ use super::Look;
 use crate::config::CheckConfig;
 
 #[derive(Debug)]
-pub(in crate::executor) struct Verdict {
+pub(in crate::executor) struct CheckVerdict {
     check: Check,
     interval: Span,
     rise: u8,
@@ -22,7 +22,7 @@ pub(in crate::executor) struct Verdict {
     is_untold: bool,
 }
 
-impl Verdict {
+impl CheckVerdict {
     pub(in crate::executor) fn new(config: &CheckConfig, now_s: u64) -> Self {
         let check = Check {
             name: config.name.clone(),
@@ -113,7 +113,7 @@ mod tests {
     use super::*;
     use crate::config::CheckKind;
 
-    fn verdict(rise: u8, fall: u8) -> Verdict {
+    fn verdict(rise: u8, fall: u8) -> CheckVerdict {
         let config = CheckConfig {
             name: "web".to_owned(),
             kind: CheckKind::Process("nginx".to_owned()),
@@ -124,7 +124,7 @@ mod tests {
             weight: None,
             user: None,
         };
-        Verdict::new(&config, 0)
+        CheckVerdict::new(&config, 0)
     }
 
     #[allow(clippy::unnecessary_wraps, reason = "the same type as `bad`")]
