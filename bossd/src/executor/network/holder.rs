@@ -52,7 +52,7 @@ pub(super) struct Holder {
     /// The highest epoch whose addresses were removed.
     removed: Epoch,
     /// The demotes that wait until the addresses are gone.
-    removals: Vec<Answer>,
+    removals: Vec<ResultSender>,
     /// A promote has begun, and neighbours may answer that they have an address.
     is_asking: bool,
     /// Why neighbours can neither be told nor heard.
@@ -62,7 +62,7 @@ pub(super) struct Holder {
 }
 
 /// The channel for the result of an order.
-pub(super) type Answer = oneshot::Sender<Result<(), String>>;
+pub(super) type ResultSender = oneshot::Sender<Result<(), String>>;
 
 /// An address on the interface with this number.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -95,7 +95,7 @@ struct Reign {
     /// Only recorded addresses are set, so that a clean-up knows them.
     recorded: Vec<Placed>,
     /// The promote that waits until the addresses are set.
-    waiting: Vec<Answer>,
+    waiting: Vec<ResultSender>,
 }
 
 #[derive(Debug)]
@@ -186,7 +186,7 @@ impl Holder {
         Ok(places)
     }
 
-    fn set(&mut self, epoch: Epoch, places: Vec<Placed>, done: Answer) {
+    fn set(&mut self, epoch: Epoch, places: Vec<Placed>, done: ResultSender) {
         if epoch <= self.removed {
             let _ = done.send(Err(NOT_BOSS.to_owned()));
             return;
@@ -204,7 +204,7 @@ impl Holder {
         self.reign = Some(reign);
     }
 
-    fn remove(&mut self, epoch: Epoch, done: Answer) {
+    fn remove(&mut self, epoch: Epoch, done: ResultSender) {
         self.removed = self.removed.max(epoch);
         self.removals.push(done);
         if self.reign.as_ref().is_some_and(|reign| reign.epoch > epoch) {
