@@ -49,11 +49,11 @@ pub enum Found {
 }
 
 /// The result, or why there is none at present.
-pub type Answer = Result<Found, String>;
+pub type LookUpResult = Result<Found, String>;
 
 impl Question {
     /// Looks it up in this process. This can take as long as the system's resolver does.
-    pub fn answer(&self) -> Answer {
+    pub fn answer(&self) -> LookUpResult {
         match self {
             Self::Host(host) => {
                 let found = host.to_socket_addrs().map_err(|error| error.to_string())?;
@@ -80,7 +80,7 @@ impl Question {
     }
 
     /// Starts a process as `user` for the look-up and waits for its answer.
-    pub fn ask(&self, user: Option<(u32, u32)>, started: impl FnOnce(u32)) -> Answer {
+    pub fn ask(&self, user: Option<(u32, u32)>, started: impl FnOnce(u32)) -> LookUpResult {
         let question = serde_json::to_string(self).expect("it holds strings and numbers");
         let failed = |error: io::Error| format!("the look-up process failed: {error}");
         let mut command = Command::new(OWN_PROGRAM);

@@ -12,7 +12,7 @@ use tokio::sync::oneshot;
 use tracing::info;
 
 use crate::clock::{now, pause};
-use crate::names::{Answer, Found, Question};
+use crate::names::{Found, LookUpResult, Question};
 
 /// A handle for look-ups, which can be cloned.
 #[derive(Clone)]
@@ -36,7 +36,7 @@ struct OpenQuestion {
     question: Question,
     since: Moment,
     /// The receivers of the answer.
-    receivers: Vec<oneshot::Sender<Answer>>,
+    receivers: Vec<oneshot::Sender<LookUpResult>>,
 }
 
 /// The last known addresses of a host name.
@@ -54,7 +54,7 @@ impl LookUps {
     }
 
     /// Handles the answer to a forwarded question.
-    pub fn answered(&self, ask: u64, answer: &Answer) {
+    pub fn answered(&self, ask: u64, answer: &LookUpResult) {
         let mut state = self.lock();
         let Some(OpenQuestion { question, receivers, .. }) = state.waiting.remove(&ask) else {
             return;
@@ -71,7 +71,7 @@ impl LookUps {
     }
 
     /// Asks a question and waits up to `patience` for the answer.
-    pub async fn ask(&self, question: Question, patience: Span) -> Answer {
+    pub async fn ask(&self, question: Question, patience: Span) -> LookUpResult {
         let answer = self.forward(question);
         tokio::select! {
             answer = answer => answer.unwrap_or_else(|_| Err("the answer was lost".to_owned())),
@@ -119,7 +119,7 @@ impl LookUps {
         }
     }
 
-    fn forward(&self, question: Question) -> oneshot::Receiver<Answer> {
+    fn forward(&self, question: Question) -> oneshot::Receiver<LookUpResult> {
         let (receiver, answer) = oneshot::channel();
         let mut state = self.lock();
         let now = now();

@@ -7,7 +7,7 @@ use std::thread;
 
 use super::results::Results;
 use super::runner::tree::Spared;
-use crate::names::{Answer, Question};
+use crate::names::{LookUpResult, Question};
 
 /// An elector asks for one name at a time for each member, and for each client of its socket.
 const MOST: usize = 32;
@@ -16,7 +16,7 @@ const MOST: usize = 32;
 pub(super) struct LookedUp {
     /// The number that the elector gave the request.
     pub(super) ask: u64,
-    pub(super) answer: Answer,
+    pub(super) answer: LookUpResult,
 }
 
 pub(super) struct LookUpProcesses {

@@ -29,7 +29,7 @@ use serde::{Deserialize, Serialize};
 
 use self::store::{ProgramCall, ProgramOutput, StoreFiles};
 use crate::config::Sources;
-use crate::names::{Answer, Question};
+use crate::names::{LookUpResult, Question};
 use crate::tls::TlsMaterial;
 use tokens::{KnownToken, TokenAnswer, TokenOrder};
 
@@ -88,7 +88,7 @@ pub enum ToElector {
     LookedUp {
         ask: u64,
         /// The result, or why there is none.
-        answer: Answer,
+        answer: LookUpResult,
     },
     /// All tokens of new servers, sent after the start and after each change.
     Tokens(Vec<KnownToken>),
