@@ -44,7 +44,7 @@ pub(super) struct Holder {
     /// failed.
     ours: BTreeMap<Spot, Option<Refusal>>,
     /// What an earlier run may have left, until it was looked for.
-    left: Option<Left>,
+    left: Option<LeftAddresses>,
     /// `None` while the addresses must not be set.
     reign: Option<Reign>,
     /// When the permit ends.
@@ -99,7 +99,7 @@ struct Reign {
 }
 
 #[derive(Debug)]
-struct Left {
+struct LeftAddresses {
     recorded: Vec<Placed>,
     /// The earlier run may have been boss.
     acted: bool,
@@ -142,7 +142,7 @@ impl Holder {
             NetworkOrder::Set { epoch, places, done } => self.set(epoch, places, done),
             NetworkOrder::Remove { epoch, done } => self.remove(epoch, done),
             NetworkOrder::CleanUp { recorded, acted } => {
-                self.left = Some(Left { recorded, acted });
+                self.left = Some(LeftAddresses { recorded, acted });
                 self.list_at = Some(now);
             }
             NetworkOrder::Announce => self.announce(now, |_| true),

@@ -6,7 +6,7 @@ use election::{Moment, Span};
 use nix::errno::Errno;
 use tracing::info;
 
-use super::{Holder, Left, Listed, Spot, is_same, spot_of};
+use super::{Holder, LeftAddresses, Listed, Spot, is_same, spot_of};
 use crate::config::VirtualIp;
 use crate::executor::network::boss_address::{BossAddress, Refusal};
 use crate::executor::network::message::{FoundAddress, Interface, Message};
@@ -103,7 +103,7 @@ impl Holder {
     /// recorded may have been set by hand: it is removed only if the earlier run may have been
     /// boss. It stays if it belongs to another cluster on this server.
     fn find_left(&mut self) {
-        let Some(Left { recorded, acted }) = self.left.take() else { return };
+        let Some(LeftAddresses { recorded, acted }) = self.left.take() else { return };
         let host = self.host;
         for found in &self.found {
             let is_recorded = recorded.iter().any(|place| place.address == found.address);
