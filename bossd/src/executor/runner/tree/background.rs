@@ -33,14 +33,14 @@ pub struct BackgroundProcesses {
     left_alone: RefCell<BTreeSet<Process>>,
     hook_runs: Cell<bool>,
     /// What each hook has left running, in the order of the hooks.
-    left: RefCell<Vec<Left>>,
+    left: RefCell<Vec<HookLeftovers>>,
     /// A task ends these processes when their time is over.
     watched: Cell<bool>,
 }
 
 /// The processes that one call of a hook has left running.
 #[derive(Debug)]
-struct Left {
+struct HookLeftovers {
     hook: String,
     event: HookEvent,
     transition: String,
@@ -74,7 +74,7 @@ impl BackgroundProcesses {
             self.left_alone.borrow_mut().extend(orders);
             return Vec::new();
         }
-        self.left.borrow_mut().push(Left {
+        self.left.borrow_mut().push(HookLeftovers {
             hook: call.hook.name.clone(),
             event: call.event,
             transition: call.facts.transition.clone(),
@@ -100,7 +100,7 @@ impl BackgroundProcesses {
     pub async fn end_now(&self) -> Vec<i32> {
         self.look();
         let mut left = self.left.take();
-        left.iter_mut().for_each(Left::tell);
+        left.iter_mut().for_each(HookLeftovers::tell);
         let known: BTreeSet<_> = left.into_iter().flat_map(|left| left.processes).collect();
         if known.is_empty() {
             return Vec::new();
@@ -158,7 +158,7 @@ impl BackgroundProcesses {
     }
 }
 
-impl Left {
+impl HookLeftovers {
     /// Sends the signal that is due. Returns whether there may still be processes.
     fn go_on(&mut self, now: Moment) -> bool {
         if !self.until.over_when_either(now) {
