@@ -13,7 +13,7 @@ use crate::executor::environs::Environs;
 
 /// The processes that could not be ended.
 #[derive(Debug)]
-pub(in crate::executor) struct Left {
+pub(in crate::executor) struct RemainingOrphans {
     /// They have the variable, and have survived SIGKILL.
     pub(in crate::executor) marked: Vec<i32>,
     /// The kernel does not show their environment.
@@ -26,7 +26,7 @@ pub(in crate::executor) async fn end_orphans(
     mark: &str,
     value: &str,
     find: impl AsyncFn() -> Vec<i32>,
-) -> Left {
+) -> RemainingOrphans {
     let mut environs = Environs::new(Path::new("/proc"), mark, Path::new(value));
     let give_up = clock::now().plus(KILL_WITHIN);
     let mut walks = 0;
@@ -36,7 +36,7 @@ pub(in crate::executor) async fn end_orphans(
         let is_over = walks >= LEAST_WALKS && give_up.over_when_either(clock::now());
         // A process that is just being started has no environment yet.
         if (marked.is_empty() && !found.loading) || is_over {
-            return Left { marked, unknown: environs.held().to_vec() };
+            return RemainingOrphans { marked, unknown: environs.held().to_vec() };
         }
         for pid in marked {
             // An error means that it has ended.
