@@ -8,18 +8,18 @@ use std::thread;
 
 use tokio::sync::oneshot;
 
-type Job = Box<dyn FnOnce() + Send>;
+type RecordJob = Box<dyn FnOnce() + Send>;
 
 /// A handle to the thread.
 #[derive(Debug, Clone)]
 pub(crate) struct Records {
-    jobs: mpsc::Sender<Job>,
+    jobs: mpsc::Sender<RecordJob>,
 }
 
 impl Records {
     /// Starts the thread. It ends when the last handle is dropped and everything is written.
     pub(crate) fn start() -> io::Result<Self> {
-        let (jobs, waiting) = mpsc::channel::<Job>();
+        let (jobs, waiting) = mpsc::channel::<RecordJob>();
         thread::Builder::new()
             .name("records".to_owned())
             .spawn(move || waiting.into_iter().for_each(|job| job()))?;
