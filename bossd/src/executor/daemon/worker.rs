@@ -9,7 +9,7 @@ use tracing::warn;
 use super::Daemon;
 use super::stop::Stopping;
 use crate::config::no_such_task;
-use crate::executor::worker::keeper::{Job, WorkerNews};
+use crate::executor::worker::keeper::{WorkerJob, WorkerNews};
 use crate::executor::worker::messages::{FromWorker, ToWorker};
 use crate::ipc::ToElector;
 use crate::ipc::store::ProgramCall;
@@ -18,7 +18,7 @@ impl Daemon {
     /// Gives the worker its configuration, at the start and after each reload.
     pub(super) fn configure_worker(&mut self) {
         let environment = &self.environment;
-        let job = Job::is_in(&environment.config).then(|| Job {
+        let job = WorkerJob::is_in(&environment.config).then(|| WorkerJob {
             sources: environment.reloaded.as_ref().unwrap_or(&environment.sources).clone(),
             host_name: environment.host_name.clone(),
             shadow: environment.config.node.shadow,

@@ -34,7 +34,7 @@ pub(in crate::executor) struct WorkerKeeper {
     survivors: Survivors,
     orders: WorkerOrders,
     /// `None` until a worker is needed for the first time.
-    job: Option<watch::Sender<Option<Job>>>,
+    job: Option<watch::Sender<Option<WorkerJob>>>,
     sender: mpsc::UnboundedSender<WorkerNews>,
     news: mpsc::UnboundedReceiver<WorkerNews>,
 }
@@ -49,14 +49,14 @@ pub(in crate::executor) enum WorkerNews {
 
 /// What a worker has to do.
 #[derive(Debug, Clone)]
-pub(in crate::executor) struct Job {
+pub(in crate::executor) struct WorkerJob {
     pub(in crate::executor) sources: Sources,
     /// The default name of this member.
     pub(in crate::executor) host_name: String,
     pub(in crate::executor) shadow: bool,
 }
 
-impl Job {
+impl WorkerJob {
     /// Returns whether a worker has anything to do with this configuration.
     pub(in crate::executor) fn is_in(config: &Config) -> bool {
         // The network thread looks at interfaces.
@@ -93,7 +93,7 @@ impl WorkerKeeper {
     }
 
     /// Sets the job, at the start and after each reload. `None` ends the worker.
-    pub(in crate::executor) fn set_job(&mut self, job: Option<Job>) {
+    pub(in crate::executor) fn set_job(&mut self, job: Option<WorkerJob>) {
         if let Some(present) = &self.job {
             present.send_replace(job);
         } else if let Some(starter) = self.starter.clone().filter(|_| job.is_some()) {
@@ -109,7 +109,7 @@ impl WorkerKeeper {
         }
     }
 
-    fn start(&mut self, launch: Launch, job: Option<Job>, turn: Span) {
+    fn start(&mut self, launch: Launch, job: Option<WorkerJob>, turn: Span) {
         let (sender, job) = watch::channel(job);
         self.job = Some(sender);
         let life = WorkerLife {
@@ -149,7 +149,7 @@ type Launch = Box<dyn Fn() -> oneshot::Receiver<io::Result<WorkerProcess>>>;
 /// The task that runs one worker after the other.
 struct WorkerLife {
     launch: Launch,
-    job: watch::Receiver<Option<Job>>,
+    job: watch::Receiver<Option<WorkerJob>>,
     orders: WorkerOrders,
     news: mpsc::UnboundedSender<WorkerNews>,
     spared: Spared,

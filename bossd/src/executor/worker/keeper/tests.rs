@@ -13,7 +13,7 @@ use crate::executor::runner::tree::become_subreaper;
 /// Keeps shells in the place of workers. Each first adds its process id to the file `workers`.
 fn keep(bench: &Bench, script: &str) -> WorkerKeeper {
     let environment = bench.environment();
-    let job = Job {
+    let job = WorkerJob {
         sources: environment.sources.clone(),
         host_name: environment.host_name.clone(),
         shadow: false,
