@@ -67,7 +67,7 @@ fn dispatch(args: &Args) -> Result<Exit, Failure> {
         Verb::Task(task) => verbs::task::task(&args.daemon()?, task),
         Verb::Config(args::Config::Check(check)) => verbs::config::check(check),
         Verb::Store(args::Store::Check(check)) => verbs::store::check(check),
-        Verb::Reload(reload) => verbs::reload::reload(&args.daemon()?, reload),
+        Verb::Reload(reload) => verbs::request_reload::reload(&args.daemon()?, reload),
         Verb::Ca(ca) => verbs::ca::ca(ca),
         Verb::Token(token) => verbs::token::token(&args.daemon()?, token),
         Verb::Join(join) => verbs::join::join(join),

@@ -16,7 +16,7 @@ pub mod install;
 pub mod join;
 pub mod member;
 pub mod nodes;
-pub mod reload;
+pub mod request_reload;
 pub mod status;
 pub mod store;
 pub mod task;
