@@ -4,11 +4,11 @@
 //! an operator or a peer.
 
 mod alarm;
+mod apply_reload;
 mod effects;
 mod executor;
 mod messages;
 mod paint;
-mod reload;
 mod store;
 
 use std::collections::BTreeSet;
@@ -44,8 +44,8 @@ use super::view::reports::Reports;
 use crate::config::Attach;
 use crate::state::directory::{Storage, StorageEvent};
 use crate::tls::TlsMaterial;
+use apply_reload::{CheckedFiles, Reloading};
 use messages::{BETWEEN_IGNORED, IGNORED_LINES};
-use reload::{CheckedFiles, Reloading};
 
 use crate::clock::{self, AlarmTimer};
 use crate::ipc::marker::OpenMarker;
