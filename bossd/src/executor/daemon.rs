@@ -8,8 +8,8 @@ mod elector;
 mod elector_watch;
 mod messages;
 mod network;
+mod offer_reload;
 mod orders;
-mod reload;
 mod renewal;
 mod role;
 mod stop;
@@ -27,8 +27,8 @@ use tokio::sync::{mpsc, oneshot};
 use tracing::{error, warn};
 
 use elector_watch::ElectorWatch;
+use offer_reload::Reloads;
 use orders::Recording;
-use reload::Reloads;
 use stop::Stopping;
 use wakeup::Wakeup;
 

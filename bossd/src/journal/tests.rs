@@ -182,7 +182,7 @@ const WITHOUT_KIND: &[(&str, &str, &str)] = &[
         "if this continues, ELECTOR_HANGS follows",
     ),
     (
-        "executor/daemon/reload.rs",
+        "executor/daemon/offer_reload.rs",
         "{note}",
         "a remark on an applied reload, also in bossctl's reply; RELOADED precedes it",
     ),

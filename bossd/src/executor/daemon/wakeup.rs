@@ -6,8 +6,8 @@ use election::{Moment, Span};
 use tokio::sync::mpsc::UnboundedReceiver;
 use tokio::sync::oneshot;
 
+use super::offer_reload::Read;
 use super::orders::{Recorded, Recording, recorded};
-use super::reload::Read;
 use super::stop::Stopping;
 use super::{Daemon, Signal};
 use crate::clock;
