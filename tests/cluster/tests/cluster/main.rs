@@ -49,7 +49,7 @@ mod presence;
 mod public_scripts;
 mod realtime;
 mod reassert;
-mod reload;
+mod reloading;
 mod remedies;
 mod renewing;
 mod restarts;

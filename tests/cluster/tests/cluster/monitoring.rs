@@ -17,7 +17,7 @@ use harness::certificate::issue_between;
 use harness::{Bed, http, programs, python, until};
 use serde_json::Value;
 
-use crate::reload::reload;
+use crate::reloading::reload;
 use crate::steps::quick;
 use record::{Record, Samples};
 

@@ -13,7 +13,7 @@ use control::model::Level;
 use control::reload::Effect;
 use harness::{Bed, Seen, bossctl};
 
-use crate::reload::{effects, reload};
+use crate::reloading::{effects, reload};
 use crate::three;
 
 /// Runs bossctl, and returns its output.

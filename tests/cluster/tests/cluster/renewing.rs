@@ -12,7 +12,7 @@ use control::model::{Level, Status};
 use harness::certificate::issue_between;
 use harness::{Bed, Seen};
 
-use crate::reload::reload;
+use crate::reloading::reload;
 use crate::three;
 
 const HOUR: i64 = 3_600;

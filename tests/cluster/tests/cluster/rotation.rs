@@ -12,7 +12,7 @@ use control::reload::Effect;
 use harness::certificate::issue_between;
 use harness::{Bed, bossd, until};
 
-use crate::reload::{effects, reload};
+use crate::reloading::{effects, reload};
 use crate::three;
 
 const DAY: i64 = 86_400;
