@@ -140,7 +140,10 @@ impl EnvironQuestion {
     fn ask_about(&self, pid: i32) -> Option<EnvironAnswer> {
         let about = |what: &str| fs::read(self.path(pid, what)).unwrap_or_default();
         let environment = about("environ");
-        if environment.split(|byte| *byte == 0).any(|variable| self.is_wanted(variable)) {
+        let is_wanted = |variable: &[u8]| {
+            if self.is_start { variable.starts_with(&self.wanted) } else { variable == self.wanted }
+        };
+        if environment.split(|byte| *byte == 0).any(is_wanted) {
             return Some(EnvironAnswer::Has(pid));
         }
         // Processes that have ended and kernel threads have no program either.
@@ -148,10 +151,6 @@ impl EnvironQuestion {
             && about("cmdline").is_empty()
             && fs::read_link(self.path(pid, "exe")).is_ok();
         loading.then_some(EnvironAnswer::Loading)
-    }
-
-    fn is_wanted(&self, variable: &[u8]) -> bool {
-        if self.is_start { variable.starts_with(&self.wanted) } else { variable == self.wanted }
     }
 
     fn path(&self, pid: i32, what: &str) -> PathBuf {

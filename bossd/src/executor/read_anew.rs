@@ -114,7 +114,9 @@ fn tls_changes(
     let known = |of: fn(&CertFacts) -> String| old_facts.map_or_else(|| "unknown".to_owned(), of);
     let files = [
         ("tls.ca", &old.ca, &new.ca, authorities as fn(&CertFacts) -> String),
-        ("tls.certificate", &old.certificate, &new.certificate, certificate),
+        ("tls.certificate", &old.certificate, &new.certificate, |facts| {
+            format!("{}, valid until {}", short(&facts.fingerprint), date(facts.not_after))
+        }),
         ("tls.key", &old.key, &new.key, |facts| {
             format!("the key of {}", short(&facts.fingerprint))
         }),
@@ -145,10 +147,6 @@ fn credentials_change(
         effect: Effect::Taken,
         why: None,
     })
-}
-
-fn certificate(facts: &CertFacts) -> String {
-    format!("{}, valid until {}", short(&facts.fingerprint), date(facts.not_after))
 }
 
 fn authorities(facts: &CertFacts) -> String {

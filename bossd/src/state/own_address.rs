@@ -14,13 +14,13 @@ pub fn with_own_address(sources: Sources, host_name: &str) -> Sources {
     let own_address = unlisted.and_then(|me| {
         let entry = own_entry(&me.state_directory, &me.name);
         let known = entry.map(|entry| entry.address.to_string());
+        // The copy is for a server that has lost its state directory.
+        let in_copy = || {
+            let text = settings_copy::read(&me.certificate)?;
+            SettingsCopy::parse(&text, &me.name)?.address_of(&me.name)
+        };
         // The elector may not read the copy, but gets the address from the executor.
-        known.or_else(|| in_copy(&me)).or_else(|| sources.own_address.clone())
+        known.or_else(in_copy).or_else(|| sources.own_address.clone())
     });
     Sources { own_address, ..sources }
-}
-
-/// Returns the address in the copy, for a server that has lost its state directory.
-fn in_copy(me: &NodeBasics) -> Option<String> {
-    SettingsCopy::parse(&settings_copy::read(&me.certificate)?, &me.name)?.address_of(&me.name)
 }

@@ -4,7 +4,7 @@
 use control::interface::{ChangeMember, MemberChange};
 use control::model::Kind;
 use control::varlink::Fault;
-use election::{ClusterState, DEFAULT_PRIORITY, NodeId};
+use election::{ClusterState, DEFAULT_PRIORITY};
 
 use crate::elector::orders::MemberOrder;
 use crate::elector::orders::members::model_kind;
@@ -54,7 +54,8 @@ pub(super) fn steps(cluster: &ClusterState, file: &ClusterState) -> Vec<ChangeMe
     listed.sort_by_key(|(_, member)| member.joined);
     let (mut removed, mut moved, mut added) = (Vec::new(), Vec::new(), Vec::new());
     let (mut promoted, mut demoted, mut last) = (Vec::new(), Vec::new(), Vec::new());
-    for (name, member) in cluster.members.iter().filter(|(name, _)| !has(file, name)) {
+    let unlisted = cluster.members.iter().filter(|(name, _)| file.members.find(name).is_none());
+    for (name, member) in unlisted {
         let is_replaced = file.members.iter().any(|(_, new)| new.address == member.address);
         let into = if is_replaced { &mut removed } else { &mut last };
         into.push(ChangeMember::remove(name.as_str()));
@@ -76,13 +77,9 @@ pub(super) fn steps(cluster: &ClusterState, file: &ClusterState) -> Vec<ChangeMe
     [removed, moved, added, promoted, demoted, last].concat()
 }
 
-fn has(state: &ClusterState, name: &NodeId) -> bool {
-    state.members.find(name).is_some()
-}
-
 #[cfg(test)]
 mod tests {
-    use election::{Address, Member, Members, Policy, Profile, Timing};
+    use election::{Address, Member, Members, NodeId, Policy, Profile, Timing};
 
     use super::*;
 

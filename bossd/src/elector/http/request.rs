@@ -125,7 +125,10 @@ fn understand(parsed: &httparse::Request<'_, '_>) -> Result<HttpRequest, Refusal
         match header.name.to_ascii_lowercase().as_str() {
             "host" if request.host.is_some() => return Err(Refusal::Host),
             "host" => request.host = Some(value.into_owned()),
-            "connection" => request.stays &= !lists(&value, "close"),
+            "connection" => {
+                request.stays &=
+                    !value.split(',').any(|word| word.trim().eq_ignore_ascii_case("close"));
+            }
             "transfer-encoding" => return Err(Refusal::Body),
             "content-length" if value != "0" => return Err(Refusal::Body),
             "expect" => return Err(Refusal::Expect),
@@ -138,10 +141,6 @@ fn understand(parsed: &httparse::Request<'_, '_>) -> Result<HttpRequest, Refusal
         return Err(Refusal::Host);
     }
     Ok(request)
-}
-
-fn lists(value: &str, word: &str) -> bool {
-    value.split(',').any(|listed| listed.trim().eq_ignore_ascii_case(word))
 }
 
 /// Returns the path of a target, without its query.

@@ -70,7 +70,9 @@ impl Response {
             None => format!("Content-Length: {}\r\n", body.len()),
         };
         let connection = if stays { "" } else { "Connection: close\r\n" };
-        let date = date();
+        let now = i64::try_from(clock::wall_s()).ok();
+        let now = now.and_then(|now| jiff::Timestamp::from_second(now).ok()).unwrap_or_default();
+        let date = now.strftime("%a, %d %b %Y %T GMT");
         format!(
             "HTTP/1.1 {status} {reason}\r\nDate: {date}\r\n{headers}{length}{ALWAYS}{connection}\r\n"
         )
@@ -94,13 +96,6 @@ pub const METHODS: &str = "GET, HEAD, OPTIONS";
 /// what a document is.
 const ALWAYS: &str = "Cross-Origin-Resource-Policy: same-origin\r\n\
     X-Content-Type-Options: nosniff\r\nReferrer-Policy: no-referrer\r\n";
-
-/// Returns the time as HTTP writes it.
-fn date() -> String {
-    let now = i64::try_from(clock::wall_s()).ok();
-    let now = now.and_then(|now| jiff::Timestamp::from_second(now).ok()).unwrap_or_default();
-    now.strftime("%a, %d %b %Y %T GMT").to_string()
-}
 
 const fn reason(status: u16) -> &'static str {
     match status {

@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use control::history::MemberChange;
-use control::model::{Member, Phase, Presence, Standing, Status};
+use control::model::{Phase, Presence, Standing, Status};
 use election::{ClusterState, Moment, NodeId, Span};
 
 use crate::clock;
@@ -142,7 +142,13 @@ impl Driver {
     fn report_presence(&mut self, now: Moment, status: &Status) {
         let newcomers = std::mem::take(&mut self.told_presence.newcomers);
         let absent = status.members.iter().filter(|it| it.presence != Some(Presence::Connected));
-        let absent: Vec<Absence> = absent.map(absence).collect();
+        let absent: Vec<Absence> = absent
+            .map(|it| Absence {
+                name: it.name.clone(),
+                left: it.presence == Some(Presence::Left),
+                for_ms: it.last_seen_ms,
+            })
+            .collect();
         let names: Vec<_> = absent.iter().map(|it| (it.name.clone(), it.left)).collect();
         let log = &self.background.member_log;
         let latest = log.latest();
@@ -199,9 +205,4 @@ impl Driver {
             (self.told_presence.hooks, self.told_presence.waits) = (Some(members), None);
         }
     }
-}
-
-fn absence(member: &Member) -> Absence {
-    let left = member.presence == Some(Presence::Left);
-    Absence { name: member.name.clone(), left, for_ms: member.last_seen_ms }
 }

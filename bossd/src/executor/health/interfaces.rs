@@ -49,7 +49,10 @@ impl Interfaces {
     /// a weight.
     pub(super) fn implied(&self, given: &[CheckConfig]) -> Vec<CheckConfig> {
         let decides = |interface: &str| {
-            given.iter().any(|check| is_of(check, interface) && check.weight.is_none())
+            given.iter().any(|check| {
+                matches!(&check.kind, CheckKind::Interface(name) if name == interface)
+                    && check.weight.is_none()
+            })
         };
         let interfaces = self.named.union(&self.used).filter(|interface| !decides(interface));
         // The name is empty if none was found for an address.
@@ -124,10 +127,6 @@ impl Interfaces {
         });
         looks.collect()
     }
-}
-
-fn is_of(check: &CheckConfig, interface: &str) -> bool {
-    matches!(&check.kind, CheckKind::Interface(name) if name == interface)
 }
 
 /// Has no effect on a check whose first failure counts.

@@ -58,7 +58,11 @@ impl Neighbours {
             frame::announcement(*mac, *ip, ip.is_ipv6() && forwards(name))
         };
         if !self.links.contains_key(number) {
-            self.links = links();
+            let links = getifaddrs().into_iter().flatten();
+            let links = links.filter_map(|it| it.address?.as_link_addr().copied());
+            self.links = links
+                .filter_map(|link| Some((u32::try_from(link.ifindex()).ok()?, link)))
+                .collect();
         }
         let socket = if ip.is_ipv6() { &self.ipv6 } else { &self.arp };
         if let (Some(socket), Some(link)) = (socket, self.links.get(number)) {
@@ -106,13 +110,6 @@ fn listen(socket: &mut Option<Socket>, kind: u16, ips: &[IpAddr]) -> io::Result<
     let instructions: Vec<_> =
         instructions.map(|(code, yes, no, value)| SockFilter::new(code, yes, no, value)).collect();
     socket.insert(open).attach_filter(&instructions)
-}
-
-/// Returns the address of each interface for frames to it.
-fn links() -> BTreeMap<u32, LinkAddr> {
-    let links = getifaddrs().into_iter().flatten();
-    let links = links.filter_map(|it| it.address?.as_link_addr().copied());
-    links.filter_map(|link| Some((u32::try_from(link.ifindex()).ok()?, link))).collect()
 }
 
 /// An instruction of the kernel's filters: its code, how many to skip if a comparison is true or

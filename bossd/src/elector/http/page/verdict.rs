@@ -171,7 +171,10 @@ fn reign(page: &mut Html, view: &View<'_>) {
         page.raw("</p>\n");
         return;
     }
-    let last = history.entries.iter().find_map(|entry| Some((entry, ended(entry)?)));
+    let last = history.entries.iter().find_map(|entry| {
+        let ended_s = entry.seen_s?.saturating_add(entry.acted_ms? / 1_000);
+        Some((entry, ended_s))
+    });
     if let Some((entry, ended_s)) = last {
         page.raw("<p class=\"since\">the last boss was ").text(&entry.node);
         page.raw(", until ").time(ended_s, now_s).raw("</p>\n");
@@ -182,11 +185,6 @@ fn reign(page: &mut Html, view: &View<'_>) {
 fn acting<'s>(view: &View<'s>) -> Option<(usize, &'s Entry)> {
     let mut entries = view.history.entries.iter().enumerate();
     entries.find(|(_, entry)| entry.acts && !is_old(view))
-}
-
-/// Returns when a boss was last seen acting.
-fn ended(entry: &Entry) -> Option<u64> {
-    Some(entry.seen_s?.saturating_add(entry.acted_ms? / 1_000))
 }
 
 /// Begins a fact. [`END`] ends it.

@@ -23,22 +23,19 @@ impl MemberLog {
     pub fn new_checks(&self, at_s: u64, members: &[Member]) -> Vec<MemberChange> {
         let all = members.iter().flat_map(|it| it.checks.iter().map(move |check| (it, check)));
         let news = all.filter_map(|(member, check)| {
-            let subject = format!("check {} of {}", check.name, member.name);
-            let fails = self.latest_of(&member.name, &subject) == Some(ILL);
+            let name = format!("check {} of {}", check.name, member.name);
+            let mut changes = self.0.values().rev().filter(|it| it.member == member.name);
+            let latest = changes.find(|it| subject(it) == Some(name.as_str()));
+            let fails = latest.is_some_and(|it| it.event == ILL);
             let (event, outcome) = match check.state {
                 CheckState::Failing if !fails => (ILL, outcome(check)),
                 CheckState::Ok if fails => (HEALTHY, "succeeds again".to_owned()),
                 CheckState::Failing | CheckState::Ok | CheckState::Waiting => return None,
             };
             let (member, event) = (member.name.clone(), event.to_owned());
-            Some(MemberChange { at_s, member, event, text: format!("{subject} {outcome}") })
+            Some(MemberChange { at_s, member, event, text: format!("{name} {outcome}") })
         });
         news.collect()
-    }
-
-    fn latest_of(&self, member: &str, check: &str) -> Option<&str> {
-        let mut latest = self.0.values().rev().filter(|it| it.member == member);
-        latest.find(|it| subject(it) == Some(check)).map(|it| it.event.as_str())
     }
 
     /// Names in each handover the check that failed on the previous boss. `entries` has the newest one
