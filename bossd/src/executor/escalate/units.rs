@@ -91,7 +91,7 @@ impl UnitStop {
             }
             // This comes after systemd's answer: once the units are inactive, nothing starts these
             // processes again.
-            let running = processes.surely_of(&self.followers);
+            let running = processes.of_with_retry(&self.followers);
             // A busy systemd has the order. Its answer is not awaited until the end of the time,
             // because this result would then come too late.
             let is_busy = !has_answered && self.systemd.will_not_start(&self.followers);

@@ -109,7 +109,7 @@ impl Stop<'_> {
                 Ok(properties) => (left, looked) = (self.followers.still_active(&properties), true),
                 Err(why) => unanswered = Some(why),
             }
-            let running = self.processes.surely_of(&self.followers);
+            let running = self.processes.of_with_retry(&self.followers);
             let is_over = unanswered.is_none() && left.is_empty();
             if is_over && running.is_empty() {
                 return Ok(());

@@ -48,7 +48,7 @@ impl Processes {
 
     /// The same, but searches twice before it returns nothing: one search may miss a process that
     /// starts meanwhile.
-    pub(crate) fn surely_of(&self, followers: &Followers) -> Vec<UnitProcess> {
+    pub(crate) fn of_with_retry(&self, followers: &Followers) -> Vec<UnitProcess> {
         let running = self.of(followers);
         if running.is_empty() { self.of(followers) } else { running }
     }
@@ -124,7 +124,7 @@ pub(super) mod tests {
         assert_eq!(describe(&found), format!("process {} (sleep) of a.service", ours.id()));
         found.iter().for_each(UnitProcess::kill);
         ours.wait().expect("our child");
-        assert_eq!(processes.surely_of(&units), []);
+        assert_eq!(processes.of_with_retry(&units), []);
         assert!(other.try_wait().expect("our child").is_none(), "it runs");
         other.kill().and_then(|()| other.wait()).expect("our child");
     }

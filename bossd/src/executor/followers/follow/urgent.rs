@@ -63,7 +63,7 @@ impl<'s> UrgentStop<'s> {
             if let Some(answer) = self.systemd.hear() {
                 self.learn(answer);
             }
-            let running = self.stop.processes.surely_of(&self.stop.followers);
+            let running = self.stop.processes.of_with_retry(&self.stop.followers);
             self.is_proven &= running.is_empty();
             if running.is_empty() && self.have_ended() {
                 return Ok(());
