@@ -62,7 +62,7 @@ impl Server {
     }
 
     /// Returns the daemon that a command is about if nothing names one: the first one or the only
-    /// one. If there is none yet, this is the first one too.
+    /// one. If none exists yet, this is the first one too.
     pub fn usual(&self) -> Result<Daemon, Failure> {
         if self.has(&Daemon::First) {
             return Ok(Daemon::First);

@@ -48,7 +48,7 @@ pub enum Found {
     Groups(Vec<u32>),
 }
 
-/// The result, or why there is none at present.
+/// The result, or why it is missing at present.
 pub type LookUpResult = Result<Found, String>;
 
 impl Question {

@@ -33,7 +33,7 @@ pub struct Explanation {
 pub struct Ground {
     /// The subject of the reason.
     pub about: About,
-    /// The rule in PROTOCOL.md, such as `W5` or `H4`; `None` if there is none.
+    /// The rule in PROTOCOL.md, such as `W5` or `H4`; `None` if none exists.
     pub rule: Option<String>,
     /// `true` if the reason is for the node being boss, `false` if it is against it, `None` if that
     /// is unknown here or not checked yet.

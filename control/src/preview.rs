@@ -52,7 +52,7 @@ pub struct Preview {
     pub epoch: Option<u64>,
     /// Whether the boss would demote because of the command.
     pub lets_go: bool,
-    /// The node that would take over; `None` if there is none or the boss stays.
+    /// The node that would take over; `None` if none exists or the boss stays.
     pub successor: Option<String>,
     /// Every member except the one that the command takes out of service: first those that can
     /// become boss, then the others, each group in order of preference.

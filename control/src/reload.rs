@@ -26,7 +26,7 @@ pub struct Change {
     /// The previous value; `None` if there was none. For keys of the cluster: the value in the
     /// cluster.
     pub old: Option<String>,
-    /// The value in the files; `None` if there is none.
+    /// The value in the files; `None` if none exists.
     pub new: Option<String>,
     pub effect: Effect,
     /// Why it has no effect yet, and what is needed for that.

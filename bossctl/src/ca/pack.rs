@@ -176,7 +176,7 @@ pub fn check_bundle(bundle: &Bundle) -> Result<Identity, String> {
     identity_in(&node).ok_or_else(|| "its node.crt does not name a node".to_owned())
 }
 
-/// Returns the node of the first certificate in a text, or `None` if there is none.
+/// Returns the node of the first certificate in a text, or `None` if it has no certificate.
 pub fn node_of(text: &str) -> Option<Identity> {
     let pem = certificate_in(text)?;
     identity_in(&X509Certificate::from_der(&pem.contents).ok()?.1)

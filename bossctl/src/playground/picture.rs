@@ -15,7 +15,7 @@ pub(super) struct Picture {
     pub(super) overview: Overview,
     /// The times of each boss, oldest first.
     pub(super) reigns: Vec<Reign>,
-    /// The time since the last boss, if there is none at present.
+    /// The time since the last boss, if no node is boss at present.
     pub(super) nobody_for_ms: Option<u64>,
     /// The hook calls, oldest first.
     pub(super) calls: Vec<String>,

@@ -178,7 +178,7 @@ const OWN: &[Facts] = &[
         told: &[VOTE],
         ..FACTS
     },
-    // Escaped quotes with braces between them, and addresses with a prefix where there is none.
+    // Escaped quotes with braces between them, and addresses of servers with a needless prefix.
     Facts {
         files: &["patroni.conf"],
         clusters: &[Cluster {
@@ -260,7 +260,7 @@ const OWN: &[Facts] = &[
         told: &[VOTE],
         ..FACTS
     },
-    // A check that nobody tracks, and programs without a path.
+    // A check that no instance tracks, and programs without a path.
     Facts {
         files: &["vpn.conf"],
         clusters: &[Cluster {

@@ -17,7 +17,7 @@ pub struct Acting {
     pub role: Permission,
 }
 
-/// A permission with its epoch and its end. By default there is none.
+/// A permission with its epoch and its end. The default permits nothing.
 #[derive(Debug, Default)]
 pub struct Permission {
     /// Grows before and after each change, so it is odd during one.

@@ -68,7 +68,7 @@ impl Sleep {
         }
     }
 
-    /// Returns the next signal from logind. Stays pending if there is none.
+    /// Returns the next signal from logind. Stays pending if none exists.
     pub(super) async fn next(&mut self) -> SleepSignal {
         match self.signals.recv().await {
             Some(signal) => signal,

@@ -87,7 +87,7 @@ pub enum ToElector {
     /// The answer to a [`ToExecutor::LookUp`].
     LookedUp {
         ask: u64,
-        /// The result, or why there is none.
+        /// The result, or why it is missing.
         answer: LookUpResult,
     },
     /// All tokens of new servers, sent after the start and after each change.

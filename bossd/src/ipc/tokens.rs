@@ -70,7 +70,7 @@ pub enum TokenOrder {
     Use { key: TokenKey, server_key: Vec<u8> },
 }
 
-/// The result, or why there is none, with the remedy.
+/// The result, or why it is missing, with the remedy.
 pub type TokenAnswer = Result<TokenResult, String>;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -27,7 +27,7 @@ pub(super) fn addresses(name: &str) -> Result<Vec<SocketAddr>, String> {
     Ok(found)
 }
 
-/// Returns the name servers in a resolv.conf, or the one on this host if there is none, as the
+/// Returns the name servers in a resolv.conf, or the one on this host if it lists none, as the
 /// system's resolver does.
 fn name_servers(resolv_conf: &str) -> Vec<SocketAddr> {
     let words = resolv_conf.lines().map(str::split_whitespace);

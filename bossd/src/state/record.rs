@@ -65,7 +65,7 @@ struct RecordDoc {
     extensions: StateExtensions,
 }
 
-/// The part of it that says whose it is.
+/// The part of it that names its cluster.
 #[derive(Deserialize)]
 struct OwnerDoc {
     cluster: String,

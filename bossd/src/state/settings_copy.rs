@@ -67,7 +67,7 @@ pub fn text(clusters: &[ClusterId], name: &str, state: &ClusterState) -> String 
     text + "\n" + EXPLANATION + &cluster_toml(name, state)
 }
 
-/// Returns the text of the copy beside this certificate, or `None` if there is none.
+/// Returns the text of the copy beside this certificate, or `None` if none exists.
 pub fn read(certificate: &Path) -> Option<String> {
     let mut text = String::new();
     let file = File::open(path(certificate)).ok()?;

@@ -139,7 +139,7 @@ impl TlsMaterial {
         Ok(Parsed { ca, chain, key })
     }
 
-    /// The authorities that are valid now, at least one. If there is none, returns the error for
+    /// The authorities that are valid now, at least one. If none exists, returns the error for
     /// the first.
     fn authorities_in_time<'p>(
         &self,

@@ -1,5 +1,5 @@
 //! Measures what the HTTP server of bossd costs: memory of the process that has it, and processor
-//! time of its thread. First nobody asks, then a load balancer, Prometheus and an open page do.
+//! time of its thread. First no client asks, then a load balancer, Prometheus and an open page do.
 
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};

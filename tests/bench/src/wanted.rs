@@ -112,7 +112,7 @@ fn growths(part: &Part) -> Vec<Verdict> {
     figures.into_iter().filter_map(judge).collect()
 }
 
-/// Judges what the HTTP server adds, and what its thread does while nobody asks.
+/// Judges what the HTTP server adds, and what its thread does while no client asks.
 fn http_costs(part: &Part) -> Vec<Verdict> {
     let with = format!("{LAN}, HTTP");
     let memory = |name: &str| part.median(name, http::memory(true));

@@ -17,7 +17,7 @@ impl<'a> Draw<'a> {
         self.rest.is_empty()
     }
 
-    /// The next byte, or 0 if there is none.
+    /// The next byte, or 0 at the end of the input.
     pub fn byte(&mut self) -> u8 {
         let Some((first, rest)) = self.rest.split_first() else { return 0 };
         self.rest = rest;

@@ -5,14 +5,14 @@ use std::env;
 use std::path::PathBuf;
 
 /// Returns the path of a program: one that `tests/monitoring-programs` has unpacked, or an installed
-/// one. If there is none, returns the remedy.
+/// one. If none exists, returns the remedy.
 pub fn find(name: &str) -> Result<PathBuf, String> {
     find_of("monitoring", name)
         .ok_or_else(|| format!("there is no {name}: run tests/monitoring-programs"))
 }
 
 /// Returns the path of a store or one of its tools: one that `tests/stores` has unpacked, or an
-/// installed one. If there is none, returns the remedy.
+/// installed one. If none exists, returns the remedy.
 pub fn find_store(name: &str) -> Result<PathBuf, String> {
     find_of("stores", name).ok_or_else(|| format!("there is no {name}: run tests/stores"))
 }

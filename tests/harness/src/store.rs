@@ -162,7 +162,7 @@ impl State {
                 Some(object) => object.tag == tag,
                 None => return answer(404, "", NO_SUCH_KEY),
             },
-            // Nobody may write without a condition.
+            // No client may write without a condition.
             _ => return answer(400, "", b""),
         };
         if !fits && self.mood != Mood::IgnoresConditions {

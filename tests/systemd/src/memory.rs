@@ -3,7 +3,7 @@
 //! stay outside: they are neither killed nor slowed down by the limit.
 //!
 //! The memory controller can be in the hierarchy of version 2 or in one of its own. `MemoryMax=` in
-//! a drop-in would set the same limit, but for the whole unit.
+//! a drop-in would set the same limit on the whole unit.
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -44,7 +44,7 @@ fn tree() -> Result<Tree, String> {
     })
 }
 
-/// Returns a tree of Debian 13, or why there is none.
+/// Returns a tree of Debian 13, or why it is missing.
 pub fn debian_13() -> Result<Tree, String> {
     Tree::of_debian_13(&trees())
 }

@@ -88,7 +88,7 @@ impl<H, E> Cluster<H, E> {
 }
 
 pub trait Events: Environment {
-    /// Handles the next event if it is due by `end`. Returns `false` if there is none.
+    /// Handles the next event if it is due by `end`. Returns `false` if no event is due.
     fn step(&mut self, end: Instant) -> bool {
         let Some((at, event)) = self.cluster_mut().queue.pop(end) else { return false };
         self.cluster_mut().now = at;

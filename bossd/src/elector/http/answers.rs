@@ -39,7 +39,9 @@ pub static ROUTES: [Route; 13] = [
     },
     Route {
         text: "Another server is the boss, and this one follows",
-        unavailable: Some("This server is the boss, there is none, or this server has a problem"),
+        unavailable: Some(
+            "This server is the boss, there is no boss, or this server has a problem",
+        ),
         ..route("/follower", PLAIN, follower)
     },
     Route {

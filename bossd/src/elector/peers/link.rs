@@ -330,7 +330,7 @@ async fn attempt(
     }
 }
 
-/// Waits for the pending result, or for ever if there is none.
+/// Waits for the pending result, or for ever if none exists.
 async fn wait_for<T>(pending: &mut Option<Pending<T>>) -> T {
     match pending {
         Some(pending) => pending.await,

@@ -97,7 +97,7 @@ struct ConnectionState {
     first_source: Option<IpAddr>,
     /// The number of attempts in a row that got no answer.
     unanswered: u32,
-    /// The id of the connection that was lost last, for Hello. 0 if there is none.
+    /// The id of the connection that was lost last, for Hello. 0 if none exists.
     lost: u64,
 }
 

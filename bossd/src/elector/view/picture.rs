@@ -263,7 +263,7 @@ impl Background {
         has_changed
     }
 
-    /// Sets the problem with a part of this server, or `None` if there is none.
+    /// Sets the problem with a part of this server, or `None` if none exists.
     pub fn set_trouble(&mut self, with: Part, why: Option<String>) {
         self.troubles.remove(&with);
         self.troubles.extend(why.map(|why| (with, why)));

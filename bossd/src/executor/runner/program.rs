@@ -46,7 +46,7 @@ impl HookProgram {
     }
 }
 
-/// Returns the program for a call, or why there is none.
+/// Returns the program for a call, or why it is missing.
 pub(super) async fn find(call: &Call) -> Result<HookProgram, String> {
     let (hook, event) = (call.hook.clone(), call.event);
     let copy = copy_of(&hook);

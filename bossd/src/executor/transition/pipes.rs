@@ -170,7 +170,7 @@ fn is_at(file: &File, path: &Path) -> bool {
 }
 
 /// Opens a pipe, and creates it if it is missing. It is opened for both directions: so this does not
-/// wait for a reader, and lines remain while there is none.
+/// wait for a reader, and lines remain while no reader exists.
 fn opened(pipe: &Pipe) -> io::Result<File> {
     let Pipe { path, owner } = pipe;
     if let Some(directory) = path.parent() {

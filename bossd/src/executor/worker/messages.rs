@@ -84,7 +84,7 @@ pub struct OwnRole {
 pub enum FromWorker {
     /// The new result of a check.
     Check(Check),
-    /// The number that the program of `prefer` has printed, or why there is none.
+    /// The number that the program of `prefer` has printed, or why it is missing.
     Score(Result<i64, String>),
     /// All tasks, after the start and after each change.
     Tasks(Vec<Task>),

@@ -61,7 +61,7 @@ impl Work for Score {
 }
 
 /// Runs the program again and again until the sender of `stopped` is dropped. Tells each new number, or
-/// why there is none.
+/// why it is missing.
 async fn ask(
     program: WorkerProgram,
     every: Span,

@@ -8,7 +8,7 @@ use std::sync::OnceLock;
 
 use serde_json::Value;
 
-/// Returns the path of the attacker's Python, or the reason why there is none.
+/// Returns the path of the attacker's Python, or the reason why it is missing.
 pub(crate) fn python() -> Result<&'static Path, &'static str> {
     static MADE: OnceLock<Result<PathBuf, String>> = OnceLock::new();
     let made = MADE.get_or_init(|| {

@@ -57,7 +57,7 @@ pub trait Contender: Send {
     /// running.
     fn plans(&self) -> bool;
 
-    /// Runs that command. Returns `false` if there is none.
+    /// Runs that command. Returns `false` if none exists.
     fn hand_on(&mut self, host: usize) -> bool;
 
     /// Returns whether it can be traced. Tracing stops the processes at each system call, which

@@ -51,7 +51,7 @@ fn a_dead_boss_is_cleaned_up_after_without_a_question_to_a_busy_service_manager(
              : >{home}/asked\necho Delegate=no\n"
         ),
     );
-    // A real service manager of this host is hidden: the nodes are none of its units.
+    // A real service manager of this host is hidden: the nodes are not its units.
     write_script(
         &at("bossd"),
         &format!(

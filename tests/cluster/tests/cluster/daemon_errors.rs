@@ -261,7 +261,7 @@ fn foreign(table: &mut Table, state: &[u8]) {
     table.text.push_str(&text);
 }
 
-/// Errors that no case can provoke here, with the test that does, or the reason why there is none.
+/// Errors that no case can provoke here, with the test that does, or the reason why no test does.
 const NOT_PROVOKED: [(&str, &str); 14] = [
     ("ExecutorError::Runner", "depends on what runs the host; choice.rs has its texts"),
     ("ExecutorError::System", "the system refuses a timer or a descriptor"),

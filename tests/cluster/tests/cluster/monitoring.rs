@@ -171,7 +171,7 @@ impl Server {
         Self { process, address }
     }
 
-    /// Returns the first value of an expression, or `None` if there is none yet.
+    /// Returns the first value of an expression, or `None` if none exists yet.
     fn value(&self, expression: &str) -> Option<String> {
         let mut path = "/api/v1/query?query=".to_owned();
         for byte in expression.bytes() {

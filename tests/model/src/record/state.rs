@@ -256,7 +256,7 @@ pub(super) struct Request {
     pub(super) place: u8,
     pub(super) life: Life,
     pub(super) from: Holder,
-    /// There was no record, so it lands only if there is none.
+    /// There was no record, so it lands only if none exists.
     pub(super) creates: bool,
 }
 

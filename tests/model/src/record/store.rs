@@ -22,7 +22,7 @@ impl World {
         me.document.knows(life) || self.counts(me, life)
     }
 
-    /// Reads the record, also if there is none. N10: a promise that is gone covers nothing.
+    /// Reads the record, also if it does not exist. N10: a promise that is gone covers nothing.
     pub(super) fn reads_record(state: &mut State, name: Name) -> Option<()> {
         only_if(state[name].is_up)?;
         let promise = state.record(name).and_then(|it| it.promise);
@@ -154,7 +154,7 @@ impl World {
         Some(())
     }
 
-    /// N1: nobody has read the present record, and no request fits it.
+    /// N1: no node has read the present record, and no request fits it.
     fn has_changed(&self, state: &mut State, place: usize) {
         // A request that creates a record fits again when that is deleted.
         let may_create = state.records[place].is_none() || state.left.deletions > 0;

@@ -96,7 +96,7 @@ pub enum Fault {
     NoProcessorTime,
     /// Checks fail and succeed again, on any host.
     ChecksFail,
-    /// Nobody reaches the store with the record.
+    /// No host reaches the store with the record.
     StoreAway,
     /// The store answers or writes late.
     StoreSlow,

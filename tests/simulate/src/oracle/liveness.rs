@@ -67,7 +67,7 @@ impl Handovers {
         Self { told: vec![Vec::new(); hosts], spared: change.times(19).part(10).as_nanos() }
     }
 
-    /// A new process does not know whom it told.
+    /// A new process does not know which members it told.
     pub(super) fn starts(&mut self, host: HostId) {
         self.told[host].clear();
     }

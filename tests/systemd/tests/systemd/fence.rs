@@ -7,7 +7,7 @@ use systemd::Site;
 
 use crate::possible;
 
-/// Records who ran it and for which host, and whether it sees the same mounts as the host's first
+/// Records the node that ran it and the host to fence, and whether it sees the same mounts as the host's first
 /// process. Or it dies of SIGTERM, which systemd treats as a success for most services. It does not
 /// actually fence a host.
 const FENCE: &str = r#"cat >/usr/local/sbin/cuts-off <<'EOF'

@@ -16,7 +16,7 @@ cat >jobs.service <<'EOF'
 PartOf=boss.target
 [Service]
 KillMode=process
-# The job, and who has started it: as cron does.
+# The job, and the process that has started it: as cron does.
 ExecStart=/bin/sh -c 'sleep 86401 & exec sleep 86402'
 [Install]
 WantedBy=boss.target

@@ -1,4 +1,4 @@
-//! Two servers whose third vote is a record in a store that is 50 ms away: how long nobody acts if the
+//! Two servers whose third vote is a record in a store that is 50 ms away: how long no boss acts if the
 //! boss loses its power, and that the boss stays if a link is lost.
 
 use std::env;

@@ -13,7 +13,7 @@ use crate::possible;
 /// What logind checks, and the replacement for the suspend. /sys/power/state belongs to the machine
 /// that runs the tests, so another file is mounted over it, and nothing ever writes to it. logind
 /// grants 60 s instead of its default of 5 s, and the hook takes as long as the test wants: this
-/// shows who waits for whom.
+/// shows which side waits.
 const SLEEPS: &str = "\
 set -e
 echo mem >/run/power-state

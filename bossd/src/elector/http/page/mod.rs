@@ -1,6 +1,6 @@
 //! The page for people. It is complete without a script, and needs nothing from another server.
 //!
-//! - [`verdict`] writes the top: who is boss, whether all is well, what to do, and what comes next
+//! - [`verdict`] writes the top: the boss, whether all is well, what to do, and what comes next
 //! - [`members`] writes the table of the servers, and [`timeline`] what has happened
 //! - [`text`] and [`times`] write HTML; only they decide what is markup
 //!

@@ -233,7 +233,7 @@ fn each_state_of_the_boss_has_its_headline() {
         (|status| status.boss = None, "No server is boss"),
         (|status| (status.boss, status.moving) = (None, true), "The boss is changing"),
         (|status| (status.boss, status.quorum.connected) = (None, 1), "beta sees no boss"),
-        (|status| status.age_ms = 6_000, "beta does not know who is boss"),
+        (|status| status.age_ms = 6_000, "beta does not know which server is boss"),
         (|status| drop(status.members.remove(1)), "beta is not a member of web"),
     ];
     for (edit, headline) in cases {

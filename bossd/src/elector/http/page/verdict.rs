@@ -46,7 +46,7 @@ pub(super) fn headline(view: &View<'_>) -> String {
         return format!("{node} is not a member of {}", status.cluster);
     }
     if is_old(view) {
-        return format!("{node} does not know who is boss");
+        return format!("{node} does not know which server is boss");
     }
     match boss(view) {
         Some((boss, Phase::Boss)) => format!("{boss} is boss"),
@@ -79,7 +79,7 @@ fn is_over(view: &View<'_>) -> bool {
     view.boss.is_none() && !status.shadow && status.boss.as_ref().is_some_and(was_boss)
 }
 
-/// Returns whether the status is too old to say who is boss.
+/// Returns whether the status is too old to name the boss.
 fn is_old(view: &View<'_>) -> bool {
     view.boss.is_none() && view.status.age_ms > STALE_AFTER.as_millis()
 }

@@ -172,7 +172,7 @@ async fn an_observer_dials_only_members_with_a_vote_and_accepts_all() {
         shared.dials(&shared.peer(name).expect("a member").state)
     };
     assert!(dials(&beta, "alpha") && !dials(&beta, "gamma"));
-    // An observer of the first release dials everyone.
+    // An observer of the first release dials every member.
     let material = cluster.authority.issue("web", "gamma");
     let gamma = Raw::dial(free_address(), &material, settings.listen, "beta.web.boss").await;
     gamma.introduce(&settings, "gamma").await;

@@ -99,7 +99,7 @@ impl Holder {
         }
     }
 
-    /// Takes over what an earlier run has left, so that it is removed. An address that nobody has
+    /// Takes over what an earlier run has left, so that it is removed. An address that no run has
     /// recorded may have been set by hand: it is removed only if the earlier run may have been
     /// boss. It stays if it belongs to another cluster on this server.
     fn find_left(&mut self) {

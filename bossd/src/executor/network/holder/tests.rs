@@ -168,7 +168,7 @@ fn a_clean_up_removes_what_a_crash_has_left_and_nothing_that_was_set_by_hand() {
     let removed =
         |ends: &[u8]| ends.iter().map(|end| format!("-192.0.2.{end}")).collect::<Vec<_>>();
     assert_eq!(left(false), (removed(&[9, 10]), true));
-    // After a reign, an address of the boss must go, whoever has set it.
+    // After a reign, an address of the boss must go, also if another program has set it.
     assert_eq!(left(true), (removed(&[9, 10, 11]), false));
 }
 

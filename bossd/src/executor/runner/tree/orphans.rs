@@ -108,7 +108,7 @@ pub async fn kill_worker(whose: TasksOf, worker: Option<u32>, spared: &Spared) -
     if let Some(worker) = worker {
         left = left_of(whose, left, worker.pid).await;
     }
-    // The kernel holds these orphans, and does not tell whose they are.
+    // The kernel holds these orphans, and does not tell which process has started them.
     left.extend(environs.held());
     left
 }

@@ -30,7 +30,7 @@ pub(super) struct RoleHooks {
     record: Option<(Records, Record)>,
 }
 
-/// A role, or that there is none.
+/// A role, or `None` for no role.
 struct ToldRole(Option<OwnRole>);
 
 impl RoleHooks {

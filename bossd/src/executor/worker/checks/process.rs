@@ -26,7 +26,7 @@ pub(super) struct Processes {
     interval: Span,
     /// Tell the ends of the processes that were found last, the oldest first.
     alive: Vec<Readable>,
-    /// While there is none, tell which processes are new.
+    /// While no such process runs, tell which processes are new.
     events: Option<ProcessEvents>,
     /// `false` once the kernel has refused these events.
     has_events: bool,

@@ -49,7 +49,7 @@ impl<T: Send + 'static> OnThread<T> {
         Self { late: None }
     }
 
-    /// Returns the result of `work`, or `None` if there is none within [`PATIENCE`]. Work after work that
+    /// Returns the result of `work`, or `None` if it does not end within [`PATIENCE`]. Work after work that
     /// hangs does not start before that has ended.
     pub(super) async fn run(&mut self, work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
         if let Some(late) = self.late.take() {

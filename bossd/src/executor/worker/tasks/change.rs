@@ -13,7 +13,7 @@ pub(super) struct Changed {
     what: String,
     /// What the operator should know besides.
     besides: &'static str,
-    /// The command that reverts it. There is none for a run, which changes nothing that lasts.
+    /// The command that reverts it. It is missing for a run, which changes nothing that lasts.
     undo: Option<String>,
 }
 
