@@ -15,7 +15,7 @@ use store::{Client, Credentials, Kind, Place};
 use tokio::runtime::Builder;
 use tokio::task::LocalSet;
 
-use self::program::Program;
+use self::program::DirectProgramStore;
 use crate::account::Account;
 use crate::args::StoreChecking;
 use crate::config::{self, Config, Source, Sources};
@@ -28,7 +28,7 @@ use crate::sysexits;
 /// Checks the store of the configuration with cluster.toml at `path`, or the one that `how` names.
 /// Returns the exit status.
 pub fn run(path: &Path, how: &StoreChecking) -> u8 {
-    let mut subject = match Subject::find(path, how) {
+    let mut subject = match CheckedStore::find(path, how) {
         Ok(subject) => subject,
         Err(why) => return refuse(&why, sysexits::CONFIG),
     };
@@ -48,7 +48,7 @@ fn refuse(why: &str, status: u8) -> u8 {
 }
 
 /// What is checked.
-struct Subject {
+struct CheckedStore {
     /// The address of the record, as the operator wrote it.
     address: String,
     place: Place,
@@ -61,7 +61,7 @@ struct Subject {
     timing: Timing,
 }
 
-impl Subject {
+impl CheckedStore {
     fn find(path: &Path, how: &StoreChecking) -> Result<Self, String> {
         let is_early = how.address.is_some() && !path.exists();
         let config = if how.credentials.is_some() || is_early {
@@ -110,7 +110,8 @@ impl Subject {
         let runtime = Builder::new_current_thread().enable_all().build();
         let runtime = runtime.map_err(|error| error.to_string())?;
         let figures = if let Some(argv) = beside.program() {
-            let store = Rc::new(Program::new(argv, self.user.as_ref(), &self.environment)?);
+            let store =
+                Rc::new(DirectProgramStore::new(argv, self.user.as_ref(), &self.environment)?);
             LocalSet::new().block_on(&runtime, check(store))
         } else {
             let addresses = addresses(self.place.host())?;

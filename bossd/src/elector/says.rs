@@ -55,12 +55,12 @@ pub(super) struct Says {
     /// The number of its last message.
     number: u64,
     allowance: Allowance,
-    heard: BTreeMap<String, Heard>,
+    heard: BTreeMap<String, SenderState>,
     ignored: Allowance,
 }
 
 /// The messages of another member.
-struct Heard {
+struct SenderState {
     /// The last number of each of its processes.
     sessions: VecDeque<(u64, u64)>,
     allowance: Allowance,
@@ -93,7 +93,7 @@ impl Says {
             // Most of them are no longer members.
             self.heard.clear();
         }
-        let heard = self.heard.entry(said.from.clone()).or_insert_with(|| Heard {
+        let heard = self.heard.entry(said.from.clone()).or_insert_with(|| SenderState {
             sessions: VecDeque::new(),
             allowance: Allowance::new(ACCEPTED_AT_ONCE, BETWEEN, now),
         });
@@ -101,7 +101,7 @@ impl Says {
     }
 }
 
-impl Heard {
+impl SenderState {
     fn is_new(&mut self, said: &Said) -> bool {
         let known = self.sessions.iter_mut().find(|(session, _)| *session == said.session);
         if let Some((_, last)) = known {
@@ -140,7 +140,7 @@ impl Driver {
         };
         let leader = self.node.snapshot(now).leader;
         let reach = |name: &NodeId| self.peers.reach(name.as_str(), kind::SAY);
-        let route = Route::new(&state.members, &me, leader.as_ref(), reach);
+        let route = Recipients::new(&state.members, &me, leader.as_ref(), reach);
         let frame = |pass_on| Frame::new(kind::SAY, to_bytes(&Said { pass_on, ..said.clone() }));
         let (plain, to_pass_on) = (frame(false), frame(true));
         for other in route.others.iter().filter(|other| other.reach == Reach::Ready) {
@@ -222,7 +222,7 @@ fn check(peer: &str, me: &NodeId, members: &Members, said: &Said) -> Result<(), 
 }
 
 /// The members that get a message of this node.
-struct Route<'m> {
+struct Recipients<'m> {
     /// All members to which this node should have a connection.
     others: Vec<Other<'m>>,
     /// The member that passes the message on to the rest.
@@ -235,7 +235,7 @@ struct Other<'m> {
     reach: Reach,
 }
 
-impl<'m> Route<'m> {
+impl<'m> Recipients<'m> {
     fn new(
         members: &'m Members,
         me: &NodeId,

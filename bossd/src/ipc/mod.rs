@@ -29,7 +29,7 @@ use serde::{Deserialize, Serialize};
 
 use self::store::{ProgramCall, ProgramOutput, StoreFiles};
 use crate::config::Sources;
-use crate::names::{Answer, Question};
+use crate::names::{LookUpResult, Question};
 use crate::tls::TlsMaterial;
 use tokens::{KnownToken, TokenAnswer, TokenOrder};
 
@@ -87,8 +87,8 @@ pub enum ToElector {
     /// The answer to a [`ToExecutor::LookUp`].
     LookedUp {
         ask: u64,
-        /// The result, or why there is none.
-        answer: Answer,
+        /// The result, or why it is missing.
+        answer: LookUpResult,
     },
     /// All tokens of new servers, sent after the start and after each change.
     Tokens(Vec<KnownToken>),

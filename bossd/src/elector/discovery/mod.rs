@@ -4,7 +4,7 @@
 //!
 //! ```text
 //! beacon, one thread per way --+
-//!                              +--> Report --> Discovery --> Finding --> keepers::discovery
+//!                              +--> DiscoveryReport --> Discovery --> Finding --> keeper
 //! look-up of the DNS name -----+
 //! ```
 
@@ -37,7 +37,7 @@ use crate::tls::TlsMaterial;
 
 /// A server that has announced itself with a valid certificate of the cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Server {
+pub struct AnnouncedServer {
     pub node: String,
     pub address: SocketAddr,
     /// The version of its bossd.
@@ -48,10 +48,10 @@ pub struct Server {
 
 /// What a helper reports.
 #[derive(Debug)]
-enum Report {
+enum DiscoveryReport {
     Server {
         way: Way,
-        server: Server,
+        server: AnnouncedServer,
     },
     /// Why announcements are impossible, or `None` if they are possible again.
     Trouble {
@@ -66,7 +66,7 @@ enum Report {
 #[derive(Debug, PartialEq, Eq)]
 pub enum Finding {
     Server {
-        server: Server,
+        server: AnnouncedServer,
         /// It is new, or its address has changed.
         is_news: bool,
         /// That should be logged.
@@ -81,13 +81,13 @@ pub struct Discovery {
     look_ups: LookUps,
     /// Read by the beacons.
     can_join: Arc<AtomicBool>,
-    reports: mpsc::Receiver<Report>,
-    reporter: mpsc::Sender<Report>,
-    dns: Option<Names>,
+    reports: mpsc::Receiver<DiscoveryReport>,
+    reporter: mpsc::Sender<DiscoveryReport>,
+    dns: Option<DnsResults>,
     /// With the trouble of each, if it has one.
     ways: Vec<(Way, Option<String>)>,
     /// The latest announcement of each server.
-    servers: BTreeMap<String, Heard>,
+    servers: BTreeMap<String, Sighting>,
     /// Limits the log lines about new addresses. Two servers may announce themselves with the same
     /// name in turn, as copies of a virtual machine do.
     lines: Allowance,
@@ -96,7 +96,7 @@ pub struct Discovery {
 }
 
 /// The name in `dns`.
-struct Names {
+struct DnsResults {
     name: DnsName,
     found: Vec<SocketAddr>,
     trouble: Option<String>,
@@ -105,7 +105,7 @@ struct Names {
     is_asking: bool,
 }
 
-struct Heard {
+struct Sighting {
     address: SocketAddr,
     way: Way,
     at: Moment,
@@ -146,7 +146,7 @@ impl Discovery {
         self.dns = discovery.dns.clone().map(|name| {
             let before = before.filter(|before| before.name == name);
             let found = before.map(|before| before.found).unwrap_or_default();
-            Names { name, found, trouble: None, asked: None, is_asking: false }
+            DnsResults { name, found, trouble: None, asked: None, is_asking: false }
         });
         let broadcast = discovery.broadcast.then_some(Way::Broadcast);
         let multicast = discovery.multicast.map(Way::Multicast);
@@ -196,15 +196,15 @@ impl Discovery {
                 Err(why) => Err(why),
             };
             // This fails if the configuration has changed meanwhile.
-            let _ = reporter.send(Report::Names(found)).await;
+            let _ = reporter.send(DiscoveryReport::Names(found)).await;
         });
     }
 
     /// Returns the next finding, if there is one.
     pub fn next(&mut self, now: Moment) -> Option<Finding> {
         Some(match self.reports.try_recv().ok()? {
-            Report::Server { way, server } => {
-                let heard = Heard { address: server.address, way, at: now };
+            DiscoveryReport::Server { way, server } => {
+                let heard = Sighting { address: server.address, way, at: now };
                 if self.servers.len() >= MOST_SERVERS {
                     self.servers.clear();
                 }
@@ -213,11 +213,11 @@ impl Discovery {
                 let is_logged = is_news && self.lines.take(now).is_some();
                 Finding::Server { server, is_news, is_logged }
             }
-            Report::Trouble { way, why } => {
+            DiscoveryReport::Trouble { way, why } => {
                 self.note_trouble(way, why);
                 Finding::Other
             }
-            Report::Names(found) => {
+            DiscoveryReport::Names(found) => {
                 if let Some(dns) = &mut self.dns {
                     dns.note(found);
                 }
@@ -255,7 +255,7 @@ impl Discovery {
         });
         let ways = self.ways.iter().map(|(way, trouble)| {
             let recent =
-                |heard: &&Heard| heard.way == *way && heard.at.elapsed(now) < RECENT.times(3);
+                |heard: &&Sighting| heard.way == *way && heard.at.elapsed(now) < RECENT.times(3);
             model::Discovery {
                 by: way.name().to_owned(),
                 at: way.destination().to_string(),
@@ -285,7 +285,7 @@ impl Discovery {
     }
 }
 
-impl Names {
+impl DnsResults {
     /// Stores the result of a look-up. After an error, the last known addresses stay.
     fn note(&mut self, found: Result<Vec<SocketAddr>, String>) {
         self.is_asking = false;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use tokio::sync::OwnedSemaphorePermit;
 
-use super::request::{Method, Refusal, Request};
+use super::request::{HttpRequest, Method, Refusal};
 use crate::clock;
 
 pub const PLAIN: &str = "text/plain; charset=utf-8";
@@ -33,7 +33,7 @@ impl Response {
     }
 
     /// A file of this program. A client may keep it, and asks each time whether it has changed.
-    pub fn file(request: &Request, kind: &str, text: &'static str) -> Self {
+    pub fn file(request: &HttpRequest, kind: &str, text: &'static str) -> Self {
         let tag = format!("\"{:08x}\"", crc32fast::hash(text.as_bytes()));
         let status = if request.has.contains(&tag) { 304 } else { 200 };
         let body = text.as_bytes().into();
@@ -70,7 +70,9 @@ impl Response {
             None => format!("Content-Length: {}\r\n", body.len()),
         };
         let connection = if stays { "" } else { "Connection: close\r\n" };
-        let date = date();
+        let now = i64::try_from(clock::wall_s()).ok();
+        let now = now.and_then(|now| jiff::Timestamp::from_second(now).ok()).unwrap_or_default();
+        let date = now.strftime("%a, %d %b %Y %T GMT");
         format!(
             "HTTP/1.1 {status} {reason}\r\nDate: {date}\r\n{headers}{length}{ALWAYS}{connection}\r\n"
         )
@@ -94,13 +96,6 @@ pub const METHODS: &str = "GET, HEAD, OPTIONS";
 /// what a document is.
 const ALWAYS: &str = "Cross-Origin-Resource-Policy: same-origin\r\n\
     X-Content-Type-Options: nosniff\r\nReferrer-Policy: no-referrer\r\n";
-
-/// Returns the time as HTTP writes it.
-fn date() -> String {
-    let now = i64::try_from(clock::wall_s()).ok();
-    let now = now.and_then(|now| jiff::Timestamp::from_second(now).ok()).unwrap_or_default();
-    now.strftime("%a, %d %b %Y %T GMT").to_string()
-}
 
 const fn reason(status: u16) -> &'static str {
     match status {
@@ -148,7 +143,7 @@ mod tests {
 
     #[test]
     fn a_file_is_sent_again_only_if_it_has_changed() {
-        let request = |has: &str| Request {
+        let request = |has: &str| HttpRequest {
             method: Method::Get,
             path: b"/style.css".to_vec(),
             host: None,

@@ -9,7 +9,7 @@ use election::{Moment, Span};
 
 use crate::clock;
 use crate::config::{CheckConfig, CheckKind, Config};
-use crate::executor::worker::checks::verdict::Verdict;
+use crate::executor::worker::checks::verdict::CheckVerdict;
 
 #[derive(Debug, Default)]
 pub(super) struct Interfaces {
@@ -25,7 +25,7 @@ pub(super) struct Interfaces {
 #[derive(Debug)]
 struct InterfaceCheck {
     interface: String,
-    verdict: Verdict,
+    verdict: CheckVerdict,
 }
 
 impl Interfaces {
@@ -49,7 +49,10 @@ impl Interfaces {
     /// a weight.
     pub(super) fn implied(&self, given: &[CheckConfig]) -> Vec<CheckConfig> {
         let decides = |interface: &str| {
-            given.iter().any(|check| is_of(check, interface) && check.weight.is_none())
+            given.iter().any(|check| {
+                matches!(&check.kind, CheckKind::Interface(name) if name == interface)
+                    && check.weight.is_none()
+            })
         };
         let interfaces = self.named.union(&self.used).filter(|interface| !decides(interface));
         // The name is empty if none was found for an address.
@@ -79,7 +82,7 @@ impl Interfaces {
         let checks = checks.filter_map(|check| match &check.kind {
             CheckKind::Interface(interface) => Some(InterfaceCheck {
                 interface: interface.clone(),
-                verdict: Verdict::new(check, clock::wall_s()),
+                verdict: CheckVerdict::new(check, clock::wall_s()),
             }),
             _ => None,
         });
@@ -124,10 +127,6 @@ impl Interfaces {
         });
         looks.collect()
     }
-}
-
-fn is_of(check: &CheckConfig, interface: &str) -> bool {
-    matches!(&check.kind, CheckKind::Interface(name) if name == interface)
 }
 
 /// Has no effect on a check whose first failure counts.

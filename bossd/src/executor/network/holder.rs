@@ -44,7 +44,7 @@ pub(super) struct Holder {
     /// failed.
     ours: BTreeMap<Spot, Option<Refusal>>,
     /// What an earlier run may have left, until it was looked for.
-    left: Option<Left>,
+    left: Option<LeftAddresses>,
     /// `None` while the addresses must not be set.
     reign: Option<Reign>,
     /// When the permit ends.
@@ -52,7 +52,7 @@ pub(super) struct Holder {
     /// The highest epoch whose addresses were removed.
     removed: Epoch,
     /// The demotes that wait until the addresses are gone.
-    removals: Vec<Answer>,
+    removals: Vec<ResultSender>,
     /// A promote has begun, and neighbours may answer that they have an address.
     is_asking: bool,
     /// Why neighbours can neither be told nor heard.
@@ -62,7 +62,7 @@ pub(super) struct Holder {
 }
 
 /// The channel for the result of an order.
-pub(super) type Answer = oneshot::Sender<Result<(), String>>;
+pub(super) type ResultSender = oneshot::Sender<Result<(), String>>;
 
 /// An address on the interface with this number.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -73,7 +73,7 @@ pub(super) struct Spot {
 
 /// What the thread has to ask the kernel next. It reports the result with the method in brackets.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) enum Step {
+pub(super) enum KernelStep {
     /// Remove this address ([`Holder::handle_removed`]).
     Remove(Spot),
     /// List all interfaces and addresses ([`Holder::handle_list`]).
@@ -95,11 +95,11 @@ struct Reign {
     /// Only recorded addresses are set, so that a clean-up knows them.
     recorded: Vec<Placed>,
     /// The promote that waits until the addresses are set.
-    waiting: Vec<Answer>,
+    waiting: Vec<ResultSender>,
 }
 
 #[derive(Debug)]
-struct Left {
+struct LeftAddresses {
     recorded: Vec<Placed>,
     /// The earlier run may have been boss.
     acted: bool,
@@ -142,7 +142,7 @@ impl Holder {
             NetworkOrder::Set { epoch, places, done } => self.set(epoch, places, done),
             NetworkOrder::Remove { epoch, done } => self.remove(epoch, done),
             NetworkOrder::CleanUp { recorded, acted } => {
-                self.left = Some(Left { recorded, acted });
+                self.left = Some(LeftAddresses { recorded, acted });
                 self.list_at = Some(now);
             }
             NetworkOrder::Announce => self.announce(now, |_| true),
@@ -186,7 +186,7 @@ impl Holder {
         Ok(places)
     }
 
-    fn set(&mut self, epoch: Epoch, places: Vec<Placed>, done: Answer) {
+    fn set(&mut self, epoch: Epoch, places: Vec<Placed>, done: ResultSender) {
         if epoch <= self.removed {
             let _ = done.send(Err(NOT_BOSS.to_owned()));
             return;
@@ -204,7 +204,7 @@ impl Holder {
         self.reign = Some(reign);
     }
 
-    fn remove(&mut self, epoch: Epoch, done: Answer) {
+    fn remove(&mut self, epoch: Epoch, done: ResultSender) {
         self.removed = self.removed.max(epoch);
         self.removals.push(done);
         if self.reign.as_ref().is_some_and(|reign| reign.epoch > epoch) {
@@ -221,23 +221,23 @@ impl Holder {
 
     /// Returns what the thread has to do next. Removals come first. Once nothing is left to do for
     /// an order, it is answered.
-    pub(super) fn next_step(&mut self, now: Moment) -> Option<Step> {
+    pub(super) fn next_step(&mut self, now: Moment) -> Option<KernelStep> {
         let is_due = |failed: &Option<Refusal>| {
             failed.as_ref().is_none_or(|failed| failed.again().over_when_either(now))
         };
         let mut ours = self.ours.iter();
         let gone = ours.find(|(spot, failed)| is_due(failed) && !self.is_wanted(spot, now));
         if let Some((spot, _)) = gone {
-            return Some(Step::Remove(*spot));
+            return Some(KernelStep::Remove(*spot));
         }
         self.answer_removals();
         if self.list_at.is_some_and(|at| at.over_when_either(now)) {
-            return Some(Step::List);
+            return Some(KernelStep::List);
         }
         if let Some((spot, options)) = self.next_to_set(now) {
             // Even if the answer is lost.
             self.ours.insert(spot, None);
-            return Some(Step::Set(spot, options));
+            return Some(KernelStep::Set(spot, options));
         }
         self.answer_sets(now);
         None

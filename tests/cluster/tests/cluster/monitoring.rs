@@ -17,7 +17,7 @@ use harness::certificate::issue_between;
 use harness::{Bed, http, programs, python, until};
 use serde_json::Value;
 
-use crate::reload::reload;
+use crate::reloading::reload;
 use crate::steps::quick;
 use record::{Record, Samples};
 
@@ -171,7 +171,7 @@ impl Server {
         Self { process, address }
     }
 
-    /// Returns the first value of an expression, or `None` if there is none yet.
+    /// Returns the first value of an expression, or `None` if none exists yet.
     fn value(&self, expression: &str) -> Option<String> {
         let mut path = "/api/v1/query?query=".to_owned();
         for byte in expression.bytes() {

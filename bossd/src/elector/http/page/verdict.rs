@@ -46,7 +46,7 @@ pub(super) fn headline(view: &View<'_>) -> String {
         return format!("{node} is not a member of {}", status.cluster);
     }
     if is_old(view) {
-        return format!("{node} does not know who is boss");
+        return format!("{node} does not know which server is boss");
     }
     match boss(view) {
         Some((boss, Phase::Boss)) => format!("{boss} is boss"),
@@ -79,7 +79,7 @@ fn is_over(view: &View<'_>) -> bool {
     view.boss.is_none() && !status.shadow && status.boss.as_ref().is_some_and(was_boss)
 }
 
-/// Returns whether the status is too old to say who is boss.
+/// Returns whether the status is too old to name the boss.
 fn is_old(view: &View<'_>) -> bool {
     view.boss.is_none() && view.status.age_ms > STALE_AFTER.as_millis()
 }
@@ -171,7 +171,10 @@ fn reign(page: &mut Html, view: &View<'_>) {
         page.raw("</p>\n");
         return;
     }
-    let last = history.entries.iter().find_map(|entry| Some((entry, ended(entry)?)));
+    let last = history.entries.iter().find_map(|entry| {
+        let ended_s = entry.seen_s?.saturating_add(entry.acted_ms? / 1_000);
+        Some((entry, ended_s))
+    });
     if let Some((entry, ended_s)) = last {
         page.raw("<p class=\"since\">the last boss was ").text(&entry.node);
         page.raw(", until ").time(ended_s, now_s).raw("</p>\n");
@@ -182,11 +185,6 @@ fn reign(page: &mut Html, view: &View<'_>) {
 fn acting<'s>(view: &View<'s>) -> Option<(usize, &'s Entry)> {
     let mut entries = view.history.entries.iter().enumerate();
     entries.find(|(_, entry)| entry.acts && !is_old(view))
-}
-
-/// Returns when a boss was last seen acting.
-fn ended(entry: &Entry) -> Option<u64> {
-    Some(entry.seen_s?.saturating_add(entry.acted_ms? / 1_000))
 }
 
 /// Begins a fact. [`END`] ends it.

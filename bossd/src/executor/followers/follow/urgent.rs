@@ -89,7 +89,7 @@ impl<'s> UrgentStop<'s> {
                 self.learn(answer);
             }
             self.search_files();
-            let running = self.stop.processes.surely_of(&self.stop.followers);
+            let running = self.stop.processes.of_with_retry(&self.stop.followers);
             self.is_proven &= running.is_empty();
             if running.is_empty() && self.have_ended() {
                 return self.unknown.map_or(Ok(()), Err);

@@ -6,13 +6,13 @@ use election::{Moment, Span};
 use nix::errno::Errno;
 use tracing::info;
 
-use super::{Holder, Left, Listed, Spot, is_same, spot_of};
+use super::{Holder, LeftAddresses, Listed, Spot, is_same, spot_of};
 use crate::config::VirtualIp;
 use crate::executor::network::boss_address::{BossAddress, Refusal};
 use crate::executor::network::message::{FoundAddress, Interface, Message};
 
 impl Holder {
-    /// Handles the result of [`Step::Remove`].
+    /// Handles the result of [`KernelStep::Remove`].
     pub(in super::super) fn handle_removed(
         &mut self,
         now: Moment,
@@ -40,7 +40,7 @@ impl Holder {
         }
     }
 
-    /// Handles the result of [`Step::Set`].
+    /// Handles the result of [`KernelStep::Set`].
     pub(in super::super) fn handle_set(
         &mut self,
         now: Moment,
@@ -67,7 +67,7 @@ impl Holder {
         }
     }
 
-    /// Handles the result of [`Step::List`].
+    /// Handles the result of [`KernelStep::List`].
     pub(in super::super) fn handle_list(&mut self, now: Moment, result: Result<Listed, Errno>) {
         let Listed { interfaces, addresses } = match result {
             Ok(listed) => listed,
@@ -99,11 +99,11 @@ impl Holder {
         }
     }
 
-    /// Takes over what an earlier run has left, so that it is removed. An address that nobody has
+    /// Takes over what an earlier run has left, so that it is removed. An address that no run has
     /// recorded may have been set by hand: it is removed only if the earlier run may have been
     /// boss. It stays if it belongs to another cluster on this server.
     fn find_left(&mut self) {
-        let Some(Left { recorded, acted }) = self.left.take() else { return };
+        let Some(LeftAddresses { recorded, acted }) = self.left.take() else { return };
         let host = self.host;
         for found in &self.found {
             let is_recorded = recorded.iter().any(|place| place.address == found.address);

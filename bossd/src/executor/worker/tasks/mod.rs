@@ -25,10 +25,10 @@ use tokio::task::spawn_local;
 use self::change::change;
 use self::file::SavedFile;
 use self::job::Job;
-use self::schedule::{End, Schedule};
+use self::schedule::{Schedule, StopManner};
 use super::messages::{FromWorker, OwnRole, Role, ToWorker};
 use super::pause;
-use super::program::Program;
+use super::program::WorkerProgram;
 use super::run::{News, Work};
 use crate::config::{Config, TaskConfig, no_such_task};
 use crate::executor::runner::tree::Spared;
@@ -41,10 +41,10 @@ pub(super) fn work(news: &News, spared: &Spared) -> Option<Box<dyn Work>> {
     Some(Box::new(Tasks::new(news, spared)))
 }
 
-struct Tasks(Rc<Shared>);
+struct Tasks(Rc<TaskContext>);
 
 /// What all tasks share.
-struct Shared {
+struct TaskContext {
     news: News,
     spared: Spared,
     config: RefCell<Option<Rc<Config>>>,
@@ -63,7 +63,7 @@ struct Shared {
 
 impl Tasks {
     fn new(news: &News, spared: &Spared) -> Self {
-        let tasks = Rc::new(Shared {
+        let tasks = Rc::new(TaskContext {
             news: news.clone(),
             spared: spared.clone(),
             config: RefCell::default(),
@@ -142,7 +142,7 @@ impl Drop for Tasks {
     }
 }
 
-impl Shared {
+impl TaskContext {
     /// After a change of the configuration: puts the saved changes into effect, the first time, and
     /// forgets those of tasks that were removed.
     async fn restore(self: Rc<Self>) {
@@ -180,7 +180,7 @@ impl Shared {
     }
 
     /// Returns what a task runs, and the epoch for the log.
-    fn program(&self, task: &TaskConfig) -> (Program, Option<u64>) {
+    fn program(&self, task: &TaskConfig) -> (WorkerProgram, Option<u64>) {
         let (config, role) = (self.config.borrow(), self.role.borrow());
         let (Some(config), Some((_, facts))) = (&*config, &*role) else {
             unreachable!("a task runs only after both are known");
@@ -192,7 +192,7 @@ impl Shared {
     /// Ends the tasks of the boss or of a role, and reports when they are gone.
     fn end_tasks(self: &Rc<Self>, whose: TasksOf, epoch: u64, urgent: bool) {
         self.share_role();
-        let how = if urgent { End::AtOnce } else { End::InOrder };
+        let how = if urgent { StopManner::AtOnce } else { StopManner::InOrder };
         let jobs: Vec<_> = self.jobs.borrow().values().cloned().collect();
         for job in &jobs {
             job.update(|schedule| schedule.end_run_of(whose, how));
