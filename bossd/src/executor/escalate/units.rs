@@ -18,7 +18,7 @@ use crate::executor::followers::units::Followers;
 use crate::executor::runner::tree::Spared;
 use crate::executor::transition::cuts::reached;
 
-/// The time reserved at the end for kills and the final check, or half of the time if that is less.
+/// The least time at the end for kills and the final check, or half of the time if that is less.
 const KILLING: Span = Span::from_millis(150);
 /// The part of it for unmounts, if systemd does not answer.
 const UNMOUNTING: Duration = Duration::from_millis(50);
@@ -67,8 +67,16 @@ struct UnitStop {
 
 impl UnitStop {
     /// Stops the units in order, and kills what is left at `kill_at`.
-    fn carry_out(mut self, kill_at: Moment) -> Result<Vec<String>, String> {
-        let asked = self.until(kill_at).ask(&mut self.followers, &[]);
+    fn carry_out(mut self, mut kill_at: Moment) -> Result<Vec<String>, String> {
+        // A busy systemd stops nothing in order, and kills without its help take longer. So they
+        // begin early, if there are units to kill.
+        let now = clock::now();
+        let early = now.plus(self.limit.left_until_either(now).part(3)).earliest(kill_at);
+        let answer_by = if self.followers.is_empty() { kill_at } else { early };
+        let asked = self.until(answer_by).ask(&mut self.followers, &[]);
+        if asked.is_err() && answer_by.over_when_either(clock::now()) {
+            kill_at = answer_by;
+        }
         if self.followers.is_empty() {
             // What the hooks left active is not a unit of the target.
             asked?;
@@ -169,11 +177,11 @@ fn left(active: &[String], running: &[UnitProcess]) -> String {
     active.into_iter().chain(running).collect::<Vec<_>>().join("; ")
 }
 
-/// Returns when kills begin: [`KILLING`] before the end, or after half of the time if that is
-/// later.
+/// Returns when kills begin: for the last quarter of the time or for [`KILLING`], whichever is
+/// longer, but not before half of the time is over.
 fn kill_at(now: Moment, limit: Moment) -> Moment {
     let left = limit.left_until_either(now);
-    now.plus(left.minus(KILLING.min(left.part(2))))
+    now.plus(left.minus(KILLING.max(left.part(4)).min(left.part(2))))
 }
 
 #[cfg(test)]
@@ -185,7 +193,8 @@ mod tests {
     fn units_are_killed_only_shortly_before_the_deadline() {
         let now = Moment::default().plus(Span::from_secs(9));
         let left = |span: Span| kill_at(now, now.plus(span)).left_until_either(now);
-        assert_eq!(left(Span::from_millis(700)), Span::from_millis(550));
+        assert_eq!(left(Span::from_millis(2000)), Span::from_millis(1500));
+        assert_eq!(left(Span::from_millis(500)), Span::from_millis(350));
         assert_eq!(left(Span::from_millis(200)), Span::from_millis(100));
     }
 
@@ -195,8 +204,7 @@ mod tests {
         bench.hook("systemctl", "exec sleep 9");
         let program = bench.path("hooks.d/systemctl");
         let (target, units) = ("boss@of-a-test.target", ["boss-of-a-test.service".to_owned()]);
-        let now = clock::now();
-        let limit = now.plus(Span::from_secs(8));
+        let limit = clock::now().plus(Span::from_secs(6));
         let stop = UnitStop {
             systemd: Systemctl::at(program.to_str().expect("plain"), Spared::default()),
             target: target.to_owned(),
@@ -204,7 +212,8 @@ mod tests {
             transition: String::new(),
             limit,
         };
-        assert_eq!(stop.carry_out(now), Ok(units.to_vec()));
+        // The kills would begin at the very end if systemd answered.
+        assert_eq!(stop.carry_out(limit), Ok(units.to_vec()));
         assert!(!limit.over_when_either(clock::now()), "it has waited until the end of its time");
     }
 }

@@ -8,7 +8,7 @@ use std::net::UdpSocket;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 
-use bossctl::playground::cluster::Place;
+use bossctl::playground::cluster::{Place, Plan};
 use bossctl::playground::ports::reserve;
 use harness::{Acting, Bed, acting};
 use nix::sys::signal::{Signal, kill};
@@ -54,11 +54,13 @@ fn start(target: &str) -> (Bed, Acting, TempDir) {
     };
     let places: Vec<_> = held.iter().map(place).collect();
     drop(held);
-    let mut bed = Bed::prepare_at(&jobs(), &places);
+    // Much time, so that a busy machine cannot fail the tests.
+    let timing = "profile = \"lan\"\nfence-window = \"4s\"".to_owned();
+    let mut bed = Bed::prepare_at(&Plan { timing, ..jobs() }, &places);
     for index in 0..bed.size() {
         // [hooks] is the last section of the file.
         let file = OpenOptions::new().append(true).open(bed.node(index).dir.join("node.toml"));
-        let line = b"on-fence-failure = \"stop-units\"\n";
+        let line = b"on-fence-failure = \"stop-units\"\nescalation-timeout = \"2500ms\"\n";
         file.and_then(|mut file| file.write_all(line)).expect("appended");
     }
     bed.start_all().expect("started");
