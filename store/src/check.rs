@@ -97,7 +97,7 @@ struct Check<S> {
 }
 
 impl<S: Store + 'static> Check<S> {
-    /// Returns the tag of the object, which is created if there is none.
+    /// Returns the tag of the object, which is created if it is missing.
     async fn begin(&mut self) -> Result<String, Unfit> {
         match self.store.read().await.map_err(no_answer)? {
             Some(object) => Ok(object.tag),

@@ -69,7 +69,7 @@ pub trait Store {
     fn read(&self) -> impl Future<Output = Result<Option<Object>, Failure>>;
 
     /// Replaces the object if it still has the tag `expected`, or creates it if that is `None` and
-    /// there is none. An answer that does not say which of both happened is [`Failure::Unknown`].
+    /// it is missing. An answer that does not say which of both happened is [`Failure::Unknown`].
     fn swap(
         &self,
         expected: Option<&str>,

@@ -22,7 +22,7 @@ pub trait Host {
     fn has_user(&self, name: &str) -> bool;
 
     /// Returns a script or program: the file at this path, or one with its name beside a file that
-    /// is imported. `None` if there is none or it cannot be read.
+    /// is imported. `None` if it is missing or it cannot be read.
     fn file(&self, path: &Path) -> Option<HostFile>;
 }
 

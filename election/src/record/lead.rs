@@ -131,7 +131,7 @@ impl Proxy {
         self.rests_until.over_when_both(now) || node.sabotage.is(Mutant::N8ReleasesEarly)
     }
 
-    /// N4: writes the promise to this leader if there is none, if a third of it is over, or if the node
+    /// N4: writes the promise to this leader if it is missing, if a third of it is over, or if the node
     /// has a newer state.
     fn keep_promise(&mut self, now: Moment, node: &Node, term: Term, record: Record) {
         let before = record.state.version;

@@ -32,7 +32,7 @@ impl Look {
             }
             Self::Process(name) => format!("! pidof {} >/dev/null", quoted(&name)),
             Self::Unit(unit) => format!("! systemctl is-active --quiet {}", quoted(&unit)),
-            // A check of a file succeeds if there is none, or the number 0.
+            // A check of a file succeeds if the file is missing or has the number 0.
             Self::File(path) => format!("grep -qs '[1-9]' {}", quoted(&path)),
             Self::Interface(name) => {
                 format!("! grep -qs 1 {}", quoted(&format!("/sys/class/net/{name}/carrier")))

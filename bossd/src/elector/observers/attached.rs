@@ -68,7 +68,7 @@ impl Attached {
         connection
     }
 
-    /// Handles a new report, or the end of the connection if there is none.
+    /// Handles a new report, or the end of the connection for `None`.
     pub fn set(&self, name: &str, connection: u64, report: Option<Report>) {
         let mut present = lock(&self.present);
         if present.observers.get(name).is_none_or(|(known, _)| *known != connection) {
