@@ -1,4 +1,4 @@
-//! The servers of a cluster, who is preferred, and whether the job returns.
+//! The servers of a cluster, which one is preferred, and whether the job returns.
 
 use super::*;
 
