@@ -184,10 +184,12 @@ fn too_small(
     let told = small.into_iter().map(|(watch, loss)| {
         let name = &watch.tracker.name;
         let more = if left(loss) > rival { "still more than" } else { "not less than" };
+        // The owner loses nothing, and no priority falls below 1.
+        let is_exact = top != OWNER && loss < top;
+        let rest = if is_exact { format!("{top} - {loss}") } else { left(loss).to_string() };
         let text = format!(
-            "If `{name}` fails on {server}, {} is {more} {rival}: the weight cannot move the \
-             address. Now a failure is a fault, and another server takes over.",
-            left(loss)
+            "If `{name}` fails on {server}, {rest} is {more} {rival}: the weight cannot move the \
+             address. Now a failure is a fault, and another server takes over."
         );
         findings.add(Kind::New, text, places(watch.tracker));
         own_id(watch.tracker)

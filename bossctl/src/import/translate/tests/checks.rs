@@ -126,10 +126,11 @@ fn a_weight_that_cannot_move_the_job_becomes_a_fault() {
     let run = "run = [\"/x.sh\"]";
     let small = pair(180, Weight::Points(2));
     assert_eq!(sections(&small), [run]);
-    assert!(small.tells(Kind::New, "180 is still more than 102"));
+    assert!(small.tells(Kind::New, "182 - 2 is still more than 102"));
+    assert!(pair(180, Weight::Points(-2)).tells(Kind::New, "180 - 2 is still more than 100"));
     let small = pair(102, Weight::Points(-2));
     assert_eq!(sections(&small), [run]);
-    assert!(small.tells(Kind::New, "100 is not less than 100"));
+    assert!(small.tells(Kind::New, "102 - 2 is not less than 100"));
     let owner = pair(255, Weight::Points(-200));
     assert!(owner.tells(Kind::New, "255 is still more than 100"));
     let enough = pair(101, Weight::Points(2));
