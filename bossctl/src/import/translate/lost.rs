@@ -70,7 +70,10 @@ fn tell_mail(site: &Site<'_>, findings: &mut Findings) {
             quoted(recipients)
         );
         findings.add(Kind::Lost, text, alerts);
-    } else if alerts.is_empty() && places.clone().next().is_some() {
+    } else if !alerts.is_empty() {
+        let text = "Without `notification_email`, `smtp_alert` sends no mail, so nothing is lost.";
+        findings.add(Kind::Note, text, alerts.into_iter().chain(places));
+    } else if places.clone().next().is_some() {
         let text = "Without `smtp_alert`, keepalived sends no mail about VRRP, so nothing is lost.";
         let of_balancing = " Its mail about the real servers goes on.";
         let more = if server.balancing.is_empty() { "" } else { of_balancing };

@@ -75,7 +75,11 @@ fn mail_is_lost_only_if_some_was_sent() {
     assert!(found.tells(Kind::Note, "sends no mail about VRRP"));
     assert!(!found.tells(Kind::Lost, "mail"));
     server.instances[0].mail = Some(at(20));
-    assert!(import([server]).tells(Kind::Lost, "keepalived sent mail to `ops@example.net`"));
+    assert!(
+        import([server.clone()]).tells(Kind::Lost, "keepalived sent mail to `ops@example.net`")
+    );
+    server.recipients.clear();
+    assert!(import([server]).tells(Kind::Note, "`smtp_alert` sends no mail"));
 }
 
 #[test]
