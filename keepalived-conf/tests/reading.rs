@@ -382,3 +382,11 @@ fn only_the_given_file_can_be_an_error() {
     let error = read(&Table::new("a"), path, None).expect_err("no file");
     assert_eq!(error.kind(), std::io::ErrorKind::NotFound);
 }
+
+#[test]
+fn a_variable_in_a_condition_names_no_server() {
+    let tree = Table::new("$HOME=alpha\n@${HOME} a\n@^$HOME b").tree(Some("alpha"));
+    assert_eq!(shown(&tree.statements), "b");
+    assert!(tree.names.is_empty(), "{:?}", tree.names);
+    assert!(texts(&tree)[0].contains("replaces no variable"), "{:?}", texts(&tree));
+}

@@ -189,7 +189,11 @@ impl Reader<'_> {
                 Some(name) => (true, name),
                 None => (false, name),
             };
-            if !name.is_empty() {
+            if name.contains('$') {
+                let text = "keepalived replaces no variable in the name after `@`, so no server has \
+                            this name. Write the name of the server there.";
+                self.findings.add(Kind::Note, text, [rest.at.clone()]);
+            } else if !name.is_empty() {
                 self.names.insert(name.to_owned());
             }
             ((self.id == Some(name)) != is_other, text.trim_start().to_owned())
