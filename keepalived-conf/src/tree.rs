@@ -38,13 +38,26 @@ pub struct Statement {
 impl Statement {
     /// Returns `None` if the text has no word.
     pub(crate) fn parse(at: Place, text: &str) -> Option<Self> {
-        let words: Vec<_> = words(text).into_iter().map(|word| word.text.to_owned()).collect();
+        let words: Vec<_> = words(text).iter().map(|word| word.text.to_owned()).collect();
         (!words.is_empty()).then(|| Self { at, text: text.to_owned(), words, block: None })
     }
 
     /// Returns the first word, which is the keyword if it is not a line of a list.
     pub(crate) fn keyword(&self) -> &str {
         self.words.first().map_or("", String::as_str)
+    }
+
+    /// Counts the words without the block, also those that a command or a list is cut into later.
+    pub(crate) fn count_words(&self) -> usize {
+        let parts = self.text.split([' ', ',', ';', '"']).filter(|part| !part.is_empty());
+        parts.count().max(self.words.len())
+    }
+
+    /// Estimates the memory without the block, in bytes.
+    pub(crate) fn size(&self) -> usize {
+        const OF_LINE: usize = 128;
+        const OF_WORD: usize = 56;
+        OF_LINE + OF_WORD * self.count_words() + 2 * self.text.len()
     }
 }
 

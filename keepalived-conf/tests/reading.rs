@@ -333,13 +333,15 @@ fn every_limit_is_named_and_keeps_what_was_read() {
     let lines = |count: usize| "a b\n".repeat(count);
     let many = "~SEQ(a, 1, 99999999) ~SEQ(b, 1, 99999999)";
     for (text, part) in [
-        (lines(300_000), "larger than 1 MiB"),
-        (lines(100_000), "more than 20,000 statements"),
-        ("a b c d e f g h i j\n".repeat(20_000), "more than 20,000 statements"),
+        (lines(300_000), "larger than 768 KiB"),
+        (lines(100_000), "more than 2.5 MiB of statements"),
+        ("a {}\n".repeat(10_000), "more than 20,000 statements and braces"),
+        ("a\n~SEQ(a, 1, 9999) $V${a}=x".to_owned(), "more than 2000 variables"),
+        ("a b c d e f g h i j\n".repeat(20_000), "more than 2.5 MiB of statements"),
         ("{".repeat(300_000), "follows nothing"),
         ("x {\n".repeat(1000), "more than 64 blocks"),
-        (format!("a\n{many} x$b"), "more than 20,000 statements"),
-        (format!("a\n{many}"), "more than 2 MiB of text"),
+        (format!("a\n{many} x$b"), "more than 2.5 MiB of statements"),
+        (format!("a\n{many}"), "more than 1 MiB of text"),
         ("a\n$A=$A x\n$A".to_owned(), "has the variable itself"),
         ("a\n$A=$A$A$A$A x\n${A}".to_owned(), "too long"),
         (format!("a\n{}", "b ".repeat(100_000)), "line is too long"),

@@ -45,7 +45,10 @@ impl Block {
         let (name, why) = match &self.head.words[1..] {
             [name] if !name.is_empty() => return name.chars().take(LONGEST_NAME).collect(),
             [] | [_] => (keyword.to_owned(), "has no name"),
-            words => (words.join(" "), "has a name of several words"),
+            words => (
+                words.join(" ").chars().take(LONGEST_NAME).collect(),
+                "has a name of several words",
+            ),
         };
         let text = format!(
             "This `{keyword}` {why}, so keepalived leaves it out. It was read with the name `{name}`."
@@ -91,16 +94,24 @@ pub(super) fn blocks(statements: &[Statement], remarks: &mut Remarks) -> Vec<Blo
     }
     if let (Some(keyword), Some(first)) = (find(ROOT, GLOBAL), strays.first()) {
         let head = Statement::parse(first.at.clone(), GLOBAL);
-        let block = head.map(|head| Statement { block: Some(strays), ..head });
-        blocks.extend(block.map(|block| Block::new(keyword, false, &block)));
+        let block = head.map(|head| Block::new(keyword, false, &head));
+        blocks.extend(block.map(|block| Block { lines: strays, has_braces: true, ..block }));
     }
     drop_repeated(&mut blocks, remarks);
+    drop_excess(&mut blocks, remarks);
     blocks
 }
 
 const GLOBAL: &str = "global_defs";
 /// Nobody writes longer names. All lines of a block have a copy.
 const LONGEST_NAME: usize = 200;
+/// The memory of one block, in bytes. Its lines are copied several times while it is read, and those
+/// of the load balancer once.
+const LARGEST_BLOCK: usize = 256 * 1024;
+const LARGEST_BALANCING: usize = 1024 * 1024;
+/// Outside of the load balancer, each block and each word can become a large part of the model.
+const MOST_BLOCKS: usize = 1024;
+const MOST_WORDS: usize = 20_000;
 
 /// Finds the place of a statement that stands outside of all blocks.
 fn place(
@@ -204,6 +215,45 @@ fn drop_repeated(blocks: &mut Vec<Block>, remarks: &mut Remarks) {
         known.insert(title, block.head.at.clone());
         true
     });
+}
+
+/// Leaves out blocks whose meaning would take too much memory.
+fn drop_excess(blocks: &mut Vec<Block>, remarks: &mut Remarks) {
+    let (mut count, mut words) = (0, 0);
+    blocks.retain(|block| {
+        let is_balancing = block.keyword.about == About::Balancing && block.has_braces;
+        let largest = if is_balancing { LARGEST_BALANCING } else { LARGEST_BLOCK };
+        if sum(&block.lines, Statement::size) > largest {
+            let text = format!(
+                "{} takes more than {} KiB of memory, and was left out. Divide it into several \
+                 blocks.",
+                quote(&block.title()),
+                largest / 1024
+            );
+            remarks.add(Kind::Lost, text, &block.head.at);
+            return false;
+        }
+        if is_balancing {
+            return true;
+        }
+        count += 1;
+        words += block.head.count_words() + sum(&block.lines, Statement::count_words);
+        let has_room = count <= MOST_BLOCKS && words <= MOST_WORDS;
+        if !has_room {
+            let text = format!(
+                "There are more than {MOST_BLOCKS} blocks or {MOST_WORDS} words outside of the \
+                 load balancer. The further blocks were left out."
+            );
+            remarks.add(Kind::Lost, text, &block.head.at);
+        }
+        has_room
+    });
+}
+
+/// Adds up a measure of these lines and of all lines inside of them.
+fn sum(lines: &[Statement], measure: fn(&Statement) -> usize) -> usize {
+    let inside = |line: &Statement| sum(line.block.as_deref().unwrap_or_default(), measure);
+    lines.iter().map(|line| measure(line) + inside(line)).sum()
 }
 
 fn tell_place(line: &Statement, block: &str, remarks: &mut Remarks) {

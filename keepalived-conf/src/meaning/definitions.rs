@@ -7,6 +7,7 @@ use std::time::Duration;
 use crate::finding::{Kind, quote};
 use crate::model::{Never, Server, Tracker, Watched};
 use crate::place::Place;
+use crate::tree::Statement;
 
 use super::arrange::Block;
 use super::global::Globals;
@@ -23,7 +24,7 @@ pub(super) struct Definitions {
     delays: BTreeMap<String, (Duration, Duration)>,
     /// A file that can have more of them was not found.
     lacks_files: bool,
-    /// So much text was copied for the blocks that track something.
+    /// So much memory was taken for the blocks that track something.
     copied: Cell<usize>,
 }
 
@@ -36,7 +37,7 @@ struct Definition {
     weight: Written,
     weight_at: Option<Place>,
     never: Option<Never>,
-    /// How much text it has, in bytes.
+    /// How much memory its longest line takes, in bytes.
     size: usize,
 }
 
@@ -65,7 +66,7 @@ impl Definitions {
             let key = (what, block.name(remarks));
             let Some((watched, weight)) = read else { continue };
             let (at, never) = (block.head.at.clone(), never(block, &watched, globals));
-            let size = block.lines.iter().map(|line| line.text.len()).sum();
+            let size = block.lines.iter().map(Statement::size).max().unwrap_or_default();
             let mut lines = block.lines.iter();
             let weight_at = lines.find(|line| line.keyword() == "weight");
             let weight_at = weight_at.map(|line| line.at.clone());
@@ -95,7 +96,7 @@ impl Definitions {
     ) -> Option<Tracker> {
         let Tracked { what, name, at, .. } = tracked;
         if *what == What::Interface {
-            return Some(self.interface(tracked));
+            return self.has_room(0, at, remarks).then(|| self.interface(tracked));
         }
         let exact = self.all.get_key_value(&(*what, name.clone()));
         let Some(((_, meant), definition)) = exact.or_else(|| self.nearest(*what, name)) else {
@@ -110,10 +111,7 @@ impl Definitions {
             );
             remarks.add(Kind::Repaired, text, at);
         }
-        self.copied.set(self.copied.get() + definition.size);
-        if self.copied.get() > MOST_COPIED {
-            let text = "There are too many trackers with long commands. Not all were read.";
-            remarks.add(Kind::Lost, text, at);
+        if !self.has_room(definition.size, at, remarks) {
             return None;
         }
         let is_later = definition.position > position;
@@ -132,6 +130,18 @@ impl Definitions {
             weight_at: definition.weight_at.clone(),
             never,
         })
+    }
+
+    /// Counts a tracker whose definition has this size. Returns `false` if it is too much.
+    fn has_room(&self, size: usize, at: &Place, remarks: &mut Remarks) -> bool {
+        self.copied.set(self.copied.get() + size_of::<Tracker>() + size);
+        let has_room = self.copied.get() <= MOST_COPIED;
+        if !has_room {
+            let text = "The trackers of all instances take more than 1.5 MiB of memory. Not all \
+                        were read.";
+            remarks.add(Kind::Lost, text, at);
+        }
+        has_room
     }
 
     fn tell_undefined(&self, name: &str, at: &Place, remarks: &mut Remarks) {
@@ -205,5 +215,5 @@ fn never(block: &Block, watched: &Watched, globals: &Globals) -> Option<Never> {
     }
 }
 
-/// A thousand instances with usual scripts have a tenth of it. It is in bytes.
-const MOST_COPIED: usize = 1024 * 1024;
+/// It is enough for 255 instances with eight usual scripts each. It is in bytes.
+const MOST_COPIED: usize = 1536 * 1024;

@@ -109,7 +109,7 @@ pub(super) fn interface(
         let text =
             format!("{} names no interface. Write its name there.", quote(&line.statement.text));
         remarks.add(Kind::Repaired, text, line.at());
-        let value = line.statement.words[1..].join(" ");
+        let value = line.statement.words[1..].join(" ").chars().take(LONGEST_PLACEHOLDER).collect();
         return Some(Given { value, at: line.statement.at });
     }
     line.name_others(2, remarks);
@@ -129,6 +129,8 @@ fn is_placeholder(name: &str) -> bool {
 }
 
 const LONGEST_INTERFACE: usize = 15;
+/// Each address has a copy.
+const LONGEST_PLACEHOLDER: usize = 64;
 
 /// Returns the number that all servers of an instance have in common.
 fn router(lines: &mut Lines, head: &Statement, remarks: &mut Remarks) -> Option<Given<u8>> {

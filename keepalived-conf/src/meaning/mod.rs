@@ -50,8 +50,9 @@ pub fn of(tree: &Tree) -> Server {
     let blocks = arrange::blocks(&tree.statements, &mut remarks);
     let globals = global::read(&blocks, &mut server, &mut remarks);
     let definitions = Definitions::read(&blocks, &globals, tree.lacks_files, &mut remarks);
-    for (position, block) in blocks.iter().enumerate() {
-        add(&mut server, block, position, &globals, &definitions, &mut remarks);
+    // The memory of each block is free for what the next one means.
+    for (position, block) in blocks.into_iter().enumerate() {
+        add(&mut server, &block, position, &globals, &definitions, &mut remarks);
     }
     complete::check(&mut server, &globals, &mut remarks);
     definitions.tell_unused(&server, &mut remarks);

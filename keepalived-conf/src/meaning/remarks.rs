@@ -41,6 +41,13 @@ impl Remarks {
 
     /// Keeps a line that the model has no field for.
     pub(super) fn keep(&mut self, line: Line, of: Option<&str>) {
+        if self.others.len() == MOST_OTHERS {
+            let text = format!(
+                "There are more than {MOST_OTHERS} further settings. The last ones were left out."
+            );
+            self.add(Kind::Lost, text, line.at());
+            return;
+        }
         let of = of.map(str::to_owned);
         self.others.push(Other { keyword: line.keyword, statement: line.statement, of });
     }
@@ -49,3 +56,6 @@ impl Remarks {
         (self.findings.into_vec(), self.refused, self.others)
     }
 }
+
+/// Each of them has a copy of the name of its block.
+const MOST_OTHERS: usize = 4000;

@@ -176,7 +176,8 @@ impl<'f> Builder<'f> {
     }
 
     fn close_one(&mut self) {
-        let Some(level) = self.open.pop() else { return };
+        let Some(mut level) = self.open.pop() else { return };
+        level.statements.shrink_to_fit();
         match level.head {
             Some(head) => {
                 self.siblings().push(Statement { block: Some(level.statements), ..head });

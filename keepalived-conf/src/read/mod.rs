@@ -56,8 +56,7 @@ pub fn read(files: &dyn Files, path: &Path, id: Option<&str>) -> io::Result<Tree
         read: Vec::new(),
         open: Vec::new(),
         pieces: Vec::new(),
-        statements: 0,
-        words: 0,
+        size: 0,
         text: 0,
         is_full: false,
         lacks_files: false,
@@ -86,9 +85,8 @@ struct Reader<'r> {
     /// The files that include each other, the innermost last.
     open: Vec<Arc<Path>>,
     pieces: Vec<Piece>,
-    /// So many statements and words are in `pieces`, and so much text was read for them.
-    statements: usize,
-    words: usize,
+    /// So much memory do the statements in `pieces` take, and so much text was read for them.
+    size: usize,
     text: usize,
     /// A limit is reached, and nothing more is read.
     is_full: bool,
@@ -119,13 +117,15 @@ impl Reader<'_> {
         let place = |line| Place { file: Arc::clone(&path), line };
         self.read.push(Arc::clone(&path));
         let bytes = if bytes.len() > limits::FILE {
-            let text = "The file is larger than 1 MiB. Only its beginning was read.";
+            let text = "The file is larger than 768 KiB. Only its beginning was read.";
             self.findings.add(Kind::Lost, text, [place(1)]);
             &bytes[..limits::FILE]
         } else {
             bytes
         };
-        self.take(bytes.len(), &place(1));
+        if !self.take(bytes.len(), &place(1)) {
+            return;
+        }
         let (text, oddity) = text::decode(bytes);
         if let Some(oddity) = oddity {
             self.findings.add(Kind::Repaired, about(oddity), [place(1)]);
@@ -171,9 +171,12 @@ impl Reader<'_> {
                 self.cut(&mut rest);
             }
         }
+        if self.variables.count() + self.names.len() > limits::NAMES {
+            self.stop(&format!("{} variables and names of servers", limits::NAMES), at);
+        }
         while let Some(lines) = rest.following.pop() {
             for line in lines.split('\n') {
-                if self.is_full || !self.take(line.len(), at) {
+                if self.is_full {
                     return;
                 }
                 self.line(line.trim().to_owned(), at, depth + 1);
@@ -224,6 +227,8 @@ impl Reader<'_> {
         let line = std::mem::replace(&mut rest.text, after);
         let (header, text) = line.split_at(line.find(')').map_or(line.len(), |end| end + 1));
         let header = self.with_values(header, rest);
+        // Each value of a list is kept until the sequence ends.
+        self.take(2 * LEAST_COST * header.matches([',', '{']).count(), &rest.at);
         let Some(Sequence { names, values }) = Sequence::parse(&header) else {
             let text = "keepalived does not understand this sequence, and ignores the line.";
             self.findings.add(Kind::Note, text, [rest.at.clone()]);
@@ -281,7 +286,8 @@ impl Reader<'_> {
         } else {
             replaced.text.trim().to_owned()
         };
-        self.take(rest.text.len(), &rest.at);
+        let following = replaced.following.as_ref().map_or(0, String::len);
+        self.take(rest.text.len() + following, &rest.at);
         rest.following.extend(replaced.following);
         true
     }
@@ -315,8 +321,7 @@ impl Reader<'_> {
         }
         let end = brace(&rest.text).unwrap_or(rest.text.len());
         if let Some(statement) = Statement::parse(rest.at.clone(), rest.text[..end].trim()) {
-            self.statements += 1;
-            self.words += statement.words.len();
+            self.size += statement.size();
             self.push(Piece::Statement(statement), &rest.at);
         }
         let at = rest.at.clone();
@@ -332,12 +337,10 @@ impl Reader<'_> {
 
     fn push(&mut self, piece: Piece, at: &Place) {
         self.pieces.push(piece);
-        let has_many_pieces = self.statements >= limits::STATEMENTS
-            || self.words >= limits::WORDS
-            // Each statement can have two braces.
-            || self.pieces.len() >= 3 * limits::STATEMENTS;
-        if has_many_pieces {
-            self.stop("20,000 statements", at);
+        if self.size > limits::SIZE {
+            self.stop("2.5 MiB of statements (about 10,000 usual lines)", at);
+        } else if self.pieces.len() >= limits::PIECES {
+            self.stop("20,000 statements and braces", at);
         }
     }
 
@@ -346,7 +349,7 @@ impl Reader<'_> {
         self.text += length;
         let is_too_much = self.text > limits::TEXT;
         if is_too_much {
-            self.stop("2 MiB of text", at);
+            self.stop("1 MiB of text", at);
         }
         !is_too_much
     }

@@ -38,6 +38,10 @@ impl Variables {
         self.0.insert(name.to_owned(), value.to_owned());
     }
 
+    pub(super) fn count(&self) -> usize {
+        self.0.len()
+    }
+
     pub(super) fn replace(&self, line: &str, context: Context<'_>) -> Replaced {
         let mut replaced = Replaced::default();
         let mut rest = line;
