@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use crate::finding::Finding;
 use crate::place::Place;
+use crate::read::Passwords;
 
 /// All files of one server.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -14,6 +15,8 @@ pub struct Tree {
     /// The names after `@` and `@^`, also in lines that were left out. If there are some, the file
     /// is for several servers.
     pub names: BTreeSet<String>,
+    /// They are hidden in the statements, and can be hidden in those of other servers.
+    pub passwords: Passwords,
     /// The files that were read, the given one first.
     pub files: Vec<Arc<Path>>,
     /// An `include` found no file, so a part of the configuration can be missing.

@@ -392,3 +392,37 @@ fn a_variable_in_a_condition_names_no_server() {
     assert!(tree.names.is_empty(), "{:?}", tree.names);
     assert!(texts(&tree)[0].contains("replaces no variable"), "{:?}", texts(&tree));
 }
+
+#[test]
+fn a_password_is_hidden_where_else_it_stands() {
+    for (marked, line, hidden) in [
+        ("auth_pass 1111", "script \"/x 1111 --key=1111\"", "script \"/x *** --key=***\""),
+        ("auth_pass 1111", "notify /x 1111", "notify /x ***"),
+        ("auth_pass\n1111", "misc_path \"/x '1111'\"", "misc_path \"/x '***'\""),
+        ("@beta auth_pass plum", "scirpt \"/x ops:plum\"", "scirpt \"/x ops:***\""),
+        ("auth_pass \"a b\"", "script \"/x 'a b' a\"", "script \"/x '***' a\""),
+        ("auth_pass plum!7", "script \"/x plum!7 a\"", "script \"/x *** a\""),
+        ("auth_pass kiwi77", "script \"/x -kkiwi77\"", "script \"/x -k***\""),
+        ("auth_pass kiwi77", "path /health?k=kiwi77", "path /health?k=***"),
+        ("$DB_PASSWORD=plum", "script \"/x plum a\"", "script \"/x *** a\""),
+        ("notify \"/y --password plum\"", "script \"/x plum\"", "script \"/x ***\""),
+    ] {
+        let tree = Table::new(format!("{line}\n{marked}")).tree(None);
+        assert_eq!(tree.statements[0].text, hidden, "{marked}");
+    }
+}
+
+#[test]
+fn what_only_looks_like_the_password_stays() {
+    for (password, line) in [
+        ("1111", "script \"/x/1111 11112 http://192.0.2.1:1111/ 2001:db8::1111 /run/1111.pid\""),
+        ("1111", "connect_port 1111"),
+        ("51", "virtual_router_id 51"),
+        ("keepalived", "notify \"/etc/keepalived/x /run/keepalived\""),
+        ("haproxy", "script \"/usr/bin/killall -0 haproxy\""),
+        ("ens192", "interface ens192"),
+    ] {
+        let tree = Table::new(format!("{line}\nauth_pass {password}")).tree(None);
+        assert_eq!(tree.statements[0].text, line);
+    }
+}

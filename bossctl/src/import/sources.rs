@@ -8,7 +8,7 @@ use keepalived_conf::files::Disk;
 use keepalived_conf::finding::{Finding, Kind};
 use keepalived_conf::meaning;
 use keepalived_conf::place::Place;
-use keepalived_conf::read::read;
+use keepalived_conf::read::{Passwords, read};
 use keepalived_conf::tree::{Statement, Tree};
 
 use super::error::ImportError;
@@ -79,12 +79,23 @@ impl Given {
         Ok((!at.is_empty()).then(|| Finding::new(Kind::New, text, at)))
     }
 
-    fn sources(&self, host: &dyn Host, is_only: bool) -> Result<Vec<Source>, ImportError> {
+    /// `passwords` are those of all servers.
+    fn sources(
+        &self,
+        host: &dyn Host,
+        is_only: bool,
+        passwords: &Passwords,
+    ) -> Result<Vec<Source>, ImportError> {
+        let tree_for = |id: &str| -> Result<Tree, ImportError> {
+            let mut tree = self.tree(id)?;
+            passwords.hide_in(&mut tree.statements);
+            Ok(tree)
+        };
         let host_name = host.name();
         let is_here = self.is_read_here(&host_name, is_only);
         let own = is_here.then_some(host_name.as_str());
         let known = self.name.as_deref().or(own);
-        let tree = self.tree(known.unwrap_or(UNKNOWN))?;
+        let tree = tree_for(known.unwrap_or(UNKNOWN))?;
         if self.name.is_some() || tree.names.is_empty() {
             // A file for several servers is here for each of them.
             let is_ours = tree.names.is_empty() || self.name.as_deref() == own;
@@ -100,7 +111,7 @@ impl Given {
         }
         let read_for = |id: &str| -> Result<Source, ImportError> {
             let is_here = own.is_some_and(|own| id.eq_ignore_ascii_case(own));
-            Ok(source(member_name(id), is_here, &self.tree(id)?, host))
+            Ok(source(member_name(id), is_here, &tree_for(id)?, host))
         };
         servers.into_iter().map(read_for).collect()
     }
@@ -113,9 +124,13 @@ pub fn read_all(given: &[Given], host: &dyn Host) -> Result<Vec<Source>, ImportE
     if let Some(name) = given_names.find(|name| !names.insert(*name)) {
         return Err(ImportError::SameName { name: name.clone() });
     }
+    let mut passwords = Passwords::default();
+    for one in given {
+        passwords.merge(one.tree(one.name.as_deref().unwrap_or(UNKNOWN))?.passwords);
+    }
     let mut sources = Vec::new();
     for one in given {
-        sources.extend(one.sources(host, given.len() == 1)?);
+        sources.extend(one.sources(host, given.len() == 1, &passwords)?);
     }
     Ok(sources)
 }

@@ -90,3 +90,24 @@ fn no_password_is_in_the_result() {
     }
     assert!(found >= 20, "{found} passwords");
 }
+
+#[test]
+fn a_password_of_any_server_is_not_copied_as_an_argument() {
+    let file = |password: &str| {
+        let text = format!(
+            "$A={password}\n\
+             vrrp_script web {{\n script \"/x.sh ${{A}} 1111 2222 192.0.2.1:81111\"\n}}\n\
+             vrrp_instance VI {{\n interface eth0\n virtual_router_id 51\n\
+             authentication {{\n auth_pass $A\n}}\n\
+             virtual_ipaddress {{\n 192.0.2.10\n}}\n track_script {{\n web\n}}\n\
+             notify_master \"/y.sh ${{A}} | logger\"\n}}\n\
+             virtual_server 192.0.2.10 80 {{\n quorum_up \"/z.sh ${{A}}\"\n}}\n"
+        );
+        text.into_bytes()
+    };
+    let files = [("a.conf".to_owned(), file("1111")), ("b.conf".to_owned(), file("2222"))];
+    let all = Desk::with(&BTreeMap::from(files)).import(&["a.conf", "b.conf"]).all();
+    assert!(all.contains("192.0.2.1:81111") && all.contains("looks like a password"), "{all}");
+    let all = all.replace("81111", "");
+    assert!(!all.contains("1111") && !all.contains("2222"), "{all}");
+}

@@ -18,5 +18,7 @@ pub(super) const SIZE: usize = 2560 * 1024;
 pub(super) const PIECES: usize = 20_000;
 /// Variables, and names after `@`.
 pub(super) const NAMES: usize = 2000;
+/// Each of them is searched in each line.
+pub(super) const PASSWORDS: usize = 512;
 /// One line in bytes. keepalived cuts lines after 1023.
 pub(super) const LINE: usize = 8 * 1024;

@@ -11,13 +11,15 @@
 //! 6. `includes` read other files in its place.
 //! 7. `secrets` hides passwords, and the line is cut at each brace.
 //!
-//! Then `blocks` puts the pieces together, and `repair` finds braces that are missing.
+//! Then `blocks` puts the pieces together, and `repair` finds braces that are missing. At last
+//! `passwords` hides each password where else it stands.
 
 mod blocks;
 mod braces;
 mod includes;
 mod limits;
 mod line;
+mod passwords;
 mod repair;
 mod secrets;
 mod sequences;
@@ -38,6 +40,7 @@ use crate::tree::{Statement, Tree};
 use blocks::Piece;
 use braces::{brace, end_of_block, is_misread};
 use line::{Lines, Repair, clean};
+pub use passwords::Passwords;
 use sequences::Sequence;
 use text::Oddity;
 use variables::{Context, Variables};
@@ -53,6 +56,7 @@ pub fn read(files: &dyn Files, path: &Path, id: Option<&str>) -> io::Result<Tree
         home: path.parent().unwrap_or(path),
         variables: Variables::default(),
         names: BTreeSet::new(),
+        passwords: Passwords::default(),
         read: Vec::new(),
         open: Vec::new(),
         pieces: Vec::new(),
@@ -64,10 +68,13 @@ pub fn read(files: &dyn Files, path: &Path, id: Option<&str>) -> io::Result<Tree
     };
     reader.file(path, &bytes, 0);
     let mut statements = blocks::build(reader.pieces, &mut reader.findings);
+    secrets::find_below(&statements, limits::PASSWORDS, &mut reader.passwords);
     secrets::hide_in(&mut statements);
+    reader.passwords.hide_in(&mut statements);
     Ok(Tree {
         statements,
         names: reader.names,
+        passwords: reader.passwords,
         files: reader.read,
         lacks_files: reader.lacks_files,
         findings: reader.findings.into_vec(),
@@ -81,6 +88,7 @@ struct Reader<'r> {
     home: &'r Path,
     variables: Variables,
     names: BTreeSet<String>,
+    passwords: Passwords,
     read: Vec<Arc<Path>>,
     /// The files that include each other, the innermost last.
     open: Vec<Arc<Path>>,
@@ -174,6 +182,9 @@ impl Reader<'_> {
         if self.variables.count() + self.names.len() > limits::NAMES {
             self.stop(&format!("{} variables and names of servers", limits::NAMES), at);
         }
+        if self.passwords.count() > limits::PASSWORDS {
+            self.stop(&format!("{} passwords", limits::PASSWORDS), at);
+        }
         while let Some(lines) = rest.following.pop() {
             for line in lines.split('\n') {
                 if self.is_full {
@@ -199,7 +210,12 @@ impl Reader<'_> {
             } else if !name.is_empty() {
                 self.names.insert(name.to_owned());
             }
-            ((self.id == Some(name)) != is_other, text.trim_start().to_owned())
+            let is_met = (self.id == Some(name)) != is_other;
+            if !is_met {
+                // The password of another server can be an argument on this one.
+                secrets::hide(text, &mut self.passwords);
+            }
+            (is_met, text.trim_start().to_owned())
         });
         rest.text = match is_met {
             Some((true, text)) => text,
@@ -214,6 +230,9 @@ impl Reader<'_> {
     fn definition(&mut self, rest: &mut Rest) -> bool {
         let Some((name, value)) = variables::definition(&rest.text) else { return false };
         self.variables.define(name, value);
+        if !value.contains('\n') {
+            self.passwords.add_named(name, value);
+        }
         rest.text.clear();
         true
     }
@@ -311,7 +330,7 @@ impl Reader<'_> {
     /// Takes the text up to the next brace, and the brace.
     fn cut(&mut self, rest: &mut Rest) {
         if !rest.is_safe {
-            rest.text = secrets::hide(&rest.text);
+            rest.text = secrets::hide(&rest.text, &mut self.passwords);
             rest.is_safe = true;
         }
         if is_misread(&rest.text) {

@@ -1,15 +1,14 @@
 //! Removes passwords, before anything is stored or said.
 
+use super::passwords::{HIDDEN, Passwords};
 use crate::keywords::{AUTHENTICATION, find, is_known, nearest_in};
 use crate::nearest::nearest;
 use crate::tree::Statement;
 
-/// Stands for a password.
-const HIDDEN: &str = "***";
-
 /// Hides what follows `auth_pass` in a line, also if it is misspelt. Braces in a password are a part
-/// of it.
-pub(super) fn hide(line: &str) -> String {
+/// of it. Adds the passwords of the line to `found`.
+pub(super) fn hide(line: &str, found: &mut Passwords) -> String {
+    found.add_options(line);
     let mut hidden = String::with_capacity(line.len());
     let (mut copied, mut begin) = (0, 0);
     while begin < line.len() {
@@ -22,6 +21,7 @@ pub(super) fn hide(line: &str) -> String {
         let is_hiding = means_password(&line[..begin], &rest[..length]);
         let is_quoted = line[..begin].ends_with('"') && rest[length..].starts_with('"');
         if let Some(keyword) = length_of_keyword(&rest[..length]).filter(|_| is_hiding) {
+            found.add(&rest[keyword..length]);
             hidden.push_str(&line[copied..begin + keyword]);
             hidden.push_str(HIDDEN);
             copied = begin + length;
@@ -32,6 +32,7 @@ pub(super) fn hide(line: &str) -> String {
             let secret = after.trim_start_matches([' ', '=', ':']);
             let length = length_of_secret(secret);
             if length > 0 {
+                found.add(&secret[..length]);
                 begin += after.len() - secret.len();
                 hidden.push_str(&line[copied..begin]);
                 hidden.push_str(HIDDEN);
@@ -60,6 +61,18 @@ pub(super) fn hide_in(statements: &mut [Statement]) {
         } else if let Some(block) = &mut statement.block {
             hide_in(block);
         }
+    }
+}
+
+/// Adds the passwords that stand on the line after their keyword, up to `most` in all.
+pub(super) fn find_below(statements: &[Statement], most: usize, found: &mut Passwords) {
+    let mut is_awaited = false;
+    for statement in statements {
+        if is_awaited && !is_known(statement.keyword()) && found.count() < most {
+            found.add(&statement.text);
+        }
+        is_awaited = statement.words.len() == 1 && is_auth_pass(statement.keyword());
+        find_below(statement.block.as_deref().unwrap_or_default(), most, found);
     }
 }
 
@@ -191,7 +204,7 @@ mod tests {
             ("script \"/etc/auth-pass/x.sh up\"", "script \"/etc/auth-pass/x.sh up\""),
             ("track_script { check_password up }", "track_script { check_password up }"),
         ] {
-            assert_eq!(hide(line), hidden, "{line}");
+            assert_eq!(hide(line, &mut Passwords::default()), hidden, "{line}");
         }
     }
 }

@@ -191,7 +191,7 @@ pub(super) fn without_secrets(argv: &[String]) -> Vec<String> {
         let is_rest_safe = || secrets::find(&[word.replace(HIDDEN, "-")]).is_empty();
         if !secrets.contains(&index) {
             word.clone()
-        } else if word.contains(HIDDEN) && is_rest_safe() {
+        } else if word != HIDDEN && word.contains(HIDDEN) && is_rest_safe() {
             format!("{TO_FILL_IN}this command, with its password in place of {HIDDEN}: {word}")
         } else {
             format!("{TO_FILL_IN}the argument of keepalived.conf that has a password")
