@@ -62,6 +62,7 @@ fn no_input_takes_much_memory() {
         "a b c d e f g h i j\n".repeat(20_000),
         "}\n".repeat(400_000),
         "router_id a\n".repeat(50_000),
+        format!("global_defs {{\n{}}}\n", "vrrp_strict\n".repeat(500)).repeat(50),
         "$A=$A$A$A$A x\n${A}".to_owned(),
         format!("$A=$A \\\n{}x\n$A", "x \\\n".repeat(150_000)),
         "~SEQ(a, 1, 99999) $V${a}=x".to_owned(),

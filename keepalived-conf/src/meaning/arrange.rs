@@ -219,14 +219,19 @@ fn drop_repeated(blocks: &mut Vec<Block>, remarks: &mut Remarks) {
 
 /// Leaves out blocks whose meaning would take too much memory.
 fn drop_excess(blocks: &mut Vec<Block>, remarks: &mut Remarks) {
-    let (mut count, mut words) = (0, 0);
+    let (mut count, mut words, mut global) = (0, 0, 0);
     blocks.retain(|block| {
         let is_balancing = block.keyword.about == About::Balancing && block.has_braces;
         let largest = if is_balancing { LARGEST_BALANCING } else { LARGEST_BLOCK };
-        if sum(&block.lines, Statement::size) > largest {
+        let mut size = sum(&block.lines, Statement::size);
+        if block.keyword.name == GLOBAL {
+            // All of them are read as one.
+            global += size;
+            size = global;
+        }
+        if size > largest {
             let text = format!(
-                "{} takes more than {} KiB of memory, and was left out. Divide it into several \
-                 blocks.",
+                "{} takes more than {} KiB of memory, and was left out.",
                 quote(&block.title()),
                 largest / 1024
             );
