@@ -333,13 +333,15 @@ fn every_limit_is_named_and_keeps_what_was_read() {
     let lines = |count: usize| "a b\n".repeat(count);
     let many = "~SEQ(a, 1, 99999999) ~SEQ(b, 1, 99999999)";
     for (text, part) in [
-        (lines(300_000), "larger than 1 MiB"),
-        (lines(100_000), "more than 20,000 statements"),
-        ("a b c d e f g h i j\n".repeat(20_000), "more than 20,000 statements"),
+        (lines(300_000), "larger than 768 KiB"),
+        (lines(100_000), "more than 2.5 MiB of statements"),
+        ("a {}\n".repeat(10_000), "more than 20,000 statements and braces"),
+        ("a\n~SEQ(a, 1, 9999) $V${a}=x".to_owned(), "more than 2000 variables"),
+        ("a b c d e f g h i j\n".repeat(20_000), "more than 2.5 MiB of statements"),
         ("{".repeat(300_000), "follows nothing"),
         ("x {\n".repeat(1000), "more than 64 blocks"),
-        (format!("a\n{many} x$b"), "more than 20,000 statements"),
-        (format!("a\n{many}"), "more than 2 MiB of text"),
+        (format!("a\n{many} x$b"), "more than 2.5 MiB of statements"),
+        (format!("a\n{many}"), "more than 1 MiB of text"),
         ("a\n$A=$A x\n$A".to_owned(), "has the variable itself"),
         ("a\n$A=$A$A$A$A x\n${A}".to_owned(), "too long"),
         (format!("a\n{}", "b ".repeat(100_000)), "line is too long"),
@@ -381,4 +383,46 @@ fn only_the_given_file_can_be_an_error() {
     let path = Path::new("/etc/keepalived/other.conf");
     let error = read(&Table::new("a"), path, None).expect_err("no file");
     assert_eq!(error.kind(), std::io::ErrorKind::NotFound);
+}
+
+#[test]
+fn a_variable_in_a_condition_names_no_server() {
+    let tree = Table::new("$HOME=alpha\n@${HOME} a\n@^$HOME b").tree(Some("alpha"));
+    assert_eq!(shown(&tree.statements), "b");
+    assert!(tree.names.is_empty(), "{:?}", tree.names);
+    assert!(texts(&tree)[0].contains("replaces no variable"), "{:?}", texts(&tree));
+}
+
+#[test]
+fn a_password_is_hidden_where_else_it_stands() {
+    for (marked, line, hidden) in [
+        ("auth_pass 1111", "script \"/x 1111 --key=1111\"", "script \"/x *** --key=***\""),
+        ("auth_pass 1111", "notify /x 1111", "notify /x ***"),
+        ("auth_pass\n1111", "misc_path \"/x '1111'\"", "misc_path \"/x '***'\""),
+        ("@beta auth_pass plum", "scirpt \"/x ops:plum\"", "scirpt \"/x ops:***\""),
+        ("auth_pass \"a b\"", "script \"/x 'a b' a\"", "script \"/x '***' a\""),
+        ("auth_pass plum!7", "script \"/x plum!7 a\"", "script \"/x *** a\""),
+        ("auth_pass kiwi77", "script \"/x -kkiwi77\"", "script \"/x -k***\""),
+        ("auth_pass kiwi77", "path /health?k=kiwi77", "path /health?k=***"),
+        ("$DB_PASSWORD=plum", "script \"/x plum a\"", "script \"/x *** a\""),
+        ("notify \"/y --password plum\"", "script \"/x plum\"", "script \"/x ***\""),
+    ] {
+        let tree = Table::new(format!("{line}\n{marked}")).tree(None);
+        assert_eq!(tree.statements[0].text, hidden, "{marked}");
+    }
+}
+
+#[test]
+fn what_only_looks_like_the_password_stays() {
+    for (password, line) in [
+        ("1111", "script \"/x/1111 11112 http://192.0.2.1:1111/ 2001:db8::1111 /run/1111.pid\""),
+        ("1111", "connect_port 1111"),
+        ("51", "virtual_router_id 51"),
+        ("keepalived", "notify \"/etc/keepalived/x /run/keepalived\""),
+        ("haproxy", "script \"/usr/bin/killall -0 haproxy\""),
+        ("ens192", "interface ens192"),
+    ] {
+        let tree = Table::new(format!("{line}\nauth_pass {password}")).tree(None);
+        assert_eq!(tree.statements[0].text, line);
+    }
 }

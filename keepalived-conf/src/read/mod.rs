@@ -11,13 +11,15 @@
 //! 6. `includes` read other files in its place.
 //! 7. `secrets` hides passwords, and the line is cut at each brace.
 //!
-//! Then `blocks` puts the pieces together, and `repair` finds braces that are missing.
+//! Then `blocks` puts the pieces together, and `repair` finds braces that are missing. At last
+//! `passwords` hides each password where else it stands.
 
 mod blocks;
 mod braces;
 mod includes;
 mod limits;
 mod line;
+mod passwords;
 mod repair;
 mod secrets;
 mod sequences;
@@ -38,6 +40,7 @@ use crate::tree::{Statement, Tree};
 use blocks::Piece;
 use braces::{brace, end_of_block, is_misread};
 use line::{Lines, Repair, clean};
+pub use passwords::Passwords;
 use sequences::Sequence;
 use text::Oddity;
 use variables::{Context, Variables};
@@ -53,11 +56,11 @@ pub fn read(files: &dyn Files, path: &Path, id: Option<&str>) -> io::Result<Tree
         home: path.parent().unwrap_or(path),
         variables: Variables::default(),
         names: BTreeSet::new(),
+        passwords: Passwords::default(),
         read: Vec::new(),
         open: Vec::new(),
         pieces: Vec::new(),
-        statements: 0,
-        words: 0,
+        size: 0,
         text: 0,
         is_full: false,
         lacks_files: false,
@@ -65,10 +68,13 @@ pub fn read(files: &dyn Files, path: &Path, id: Option<&str>) -> io::Result<Tree
     };
     reader.file(path, &bytes, 0);
     let mut statements = blocks::build(reader.pieces, &mut reader.findings);
+    secrets::find_below(&statements, limits::PASSWORDS, &mut reader.passwords);
     secrets::hide_in(&mut statements);
+    reader.passwords.hide_in(&mut statements);
     Ok(Tree {
         statements,
         names: reader.names,
+        passwords: reader.passwords,
         files: reader.read,
         lacks_files: reader.lacks_files,
         findings: reader.findings.into_vec(),
@@ -82,13 +88,13 @@ struct Reader<'r> {
     home: &'r Path,
     variables: Variables,
     names: BTreeSet<String>,
+    passwords: Passwords,
     read: Vec<Arc<Path>>,
     /// The files that include each other, the innermost last.
     open: Vec<Arc<Path>>,
     pieces: Vec<Piece>,
-    /// So many statements and words are in `pieces`, and so much text was read for them.
-    statements: usize,
-    words: usize,
+    /// So much memory do the statements in `pieces` take, and so much text was read for them.
+    size: usize,
     text: usize,
     /// A limit is reached, and nothing more is read.
     is_full: bool,
@@ -119,13 +125,15 @@ impl Reader<'_> {
         let place = |line| Place { file: Arc::clone(&path), line };
         self.read.push(Arc::clone(&path));
         let bytes = if bytes.len() > limits::FILE {
-            let text = "The file is larger than 1 MiB. Only its beginning was read.";
+            let text = "The file is larger than 768 KiB. Only its beginning was read.";
             self.findings.add(Kind::Lost, text, [place(1)]);
             &bytes[..limits::FILE]
         } else {
             bytes
         };
-        self.take(bytes.len(), &place(1));
+        if !self.take(bytes.len(), &place(1)) {
+            return;
+        }
         let (text, oddity) = text::decode(bytes);
         if let Some(oddity) = oddity {
             self.findings.add(Kind::Repaired, about(oddity), [place(1)]);
@@ -171,9 +179,15 @@ impl Reader<'_> {
                 self.cut(&mut rest);
             }
         }
+        if self.variables.count() + self.names.len() > limits::NAMES {
+            self.stop(&format!("{} variables and names of servers", limits::NAMES), at);
+        }
+        if self.passwords.count() > limits::PASSWORDS {
+            self.stop(&format!("{} passwords", limits::PASSWORDS), at);
+        }
         while let Some(lines) = rest.following.pop() {
             for line in lines.split('\n') {
-                if self.is_full || !self.take(line.len(), at) {
+                if self.is_full {
                     return;
                 }
                 self.line(line.trim().to_owned(), at, depth + 1);
@@ -189,10 +203,19 @@ impl Reader<'_> {
                 Some(name) => (true, name),
                 None => (false, name),
             };
-            if !name.is_empty() {
+            if name.contains('$') {
+                let text = "keepalived replaces no variable in the name after `@`, so no server has \
+                            this name. Write the name of the server there.";
+                self.findings.add(Kind::Note, text, [rest.at.clone()]);
+            } else if !name.is_empty() {
                 self.names.insert(name.to_owned());
             }
-            ((self.id == Some(name)) != is_other, text.trim_start().to_owned())
+            let is_met = (self.id == Some(name)) != is_other;
+            if !is_met {
+                // The password of another server can be an argument on this one.
+                secrets::hide(text, &mut self.passwords);
+            }
+            (is_met, text.trim_start().to_owned())
         });
         rest.text = match is_met {
             Some((true, text)) => text,
@@ -207,6 +230,9 @@ impl Reader<'_> {
     fn definition(&mut self, rest: &mut Rest) -> bool {
         let Some((name, value)) = variables::definition(&rest.text) else { return false };
         self.variables.define(name, value);
+        if !value.contains('\n') {
+            self.passwords.add_named(name, value);
+        }
         rest.text.clear();
         true
     }
@@ -220,6 +246,8 @@ impl Reader<'_> {
         let line = std::mem::replace(&mut rest.text, after);
         let (header, text) = line.split_at(line.find(')').map_or(line.len(), |end| end + 1));
         let header = self.with_values(header, rest);
+        // Each value of a list is kept until the sequence ends.
+        self.take(2 * LEAST_COST * header.matches([',', '{']).count(), &rest.at);
         let Some(Sequence { names, values }) = Sequence::parse(&header) else {
             let text = "keepalived does not understand this sequence, and ignores the line.";
             self.findings.add(Kind::Note, text, [rest.at.clone()]);
@@ -277,7 +305,8 @@ impl Reader<'_> {
         } else {
             replaced.text.trim().to_owned()
         };
-        self.take(rest.text.len(), &rest.at);
+        let following = replaced.following.as_ref().map_or(0, String::len);
+        self.take(rest.text.len() + following, &rest.at);
         rest.following.extend(replaced.following);
         true
     }
@@ -301,7 +330,7 @@ impl Reader<'_> {
     /// Takes the text up to the next brace, and the brace.
     fn cut(&mut self, rest: &mut Rest) {
         if !rest.is_safe {
-            rest.text = secrets::hide(&rest.text);
+            rest.text = secrets::hide(&rest.text, &mut self.passwords);
             rest.is_safe = true;
         }
         if is_misread(&rest.text) {
@@ -311,8 +340,7 @@ impl Reader<'_> {
         }
         let end = brace(&rest.text).unwrap_or(rest.text.len());
         if let Some(statement) = Statement::parse(rest.at.clone(), rest.text[..end].trim()) {
-            self.statements += 1;
-            self.words += statement.words.len();
+            self.size += statement.size();
             self.push(Piece::Statement(statement), &rest.at);
         }
         let at = rest.at.clone();
@@ -328,12 +356,10 @@ impl Reader<'_> {
 
     fn push(&mut self, piece: Piece, at: &Place) {
         self.pieces.push(piece);
-        let has_many_pieces = self.statements >= limits::STATEMENTS
-            || self.words >= limits::WORDS
-            // Each statement can have two braces.
-            || self.pieces.len() >= 3 * limits::STATEMENTS;
-        if has_many_pieces {
-            self.stop("20,000 statements", at);
+        if self.size > limits::SIZE {
+            self.stop("2.5 MiB of statements (about 10,000 usual lines)", at);
+        } else if self.pieces.len() >= limits::PIECES {
+            self.stop("20,000 statements and braces", at);
         }
     }
 
@@ -342,7 +368,7 @@ impl Reader<'_> {
         self.text += length;
         let is_too_much = self.text > limits::TEXT;
         if is_too_much {
-            self.stop("2 MiB of text", at);
+            self.stop("1 MiB of text", at);
         }
         !is_too_much
     }
