@@ -12,7 +12,7 @@ use control::model::{Member, Standing, Status};
 use harness::store::{Mood, StoreServer, TIE, is_free, with_record};
 use harness::{Acting, Bed, agreed, until};
 
-use crate::reload::reload;
+use crate::reloading::reload;
 use crate::steps::{all_say, nobody_acts, renewals, stop_all};
 
 /// In the credentials, and nowhere else.
