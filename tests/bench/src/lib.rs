@@ -24,7 +24,6 @@ pub mod wanted;
 use std::fs::{self, File};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use jiff::Timestamp;
 use nix::time::{ClockId, clock_gettime};
@@ -139,8 +138,7 @@ pub fn beside(program: &str) -> PathBuf {
 
 /// Builds the programs that [`beside`] returns, as `cargo run` builds only one.
 pub fn build_others() -> bool {
-    let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    let status = cargo
+    let status = harness::cargo()
         .args(["build", "--quiet", "--locked", "--release", "-p", "bench", "--bins"])
         .current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../.."))
         .status();

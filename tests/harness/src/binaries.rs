@@ -35,6 +35,20 @@ pub fn first_bossd() -> PathBuf {
     directory.join("bossd")
 }
 
+/// Returns a call of cargo, for a program that cargo has started.
+pub fn cargo() -> Command {
+    let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    for (variable, _) in std::env::vars_os() {
+        // The variables that cargo sets for a test would make build scripts run again.
+        let name = variable.to_string_lossy();
+        let own = name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_");
+        if own || name == "OUT_DIR" {
+            cargo.env_remove(&variable);
+        }
+    }
+    cargo
+}
+
 /// Builds the programs and returns their directory.
 fn built() -> &'static Path {
     static BUILT: OnceLock<PathBuf> = OnceLock::new();
@@ -52,22 +66,13 @@ fn build() -> PathBuf {
         Some("debug") | None => "dev",
         Some(name) => name,
     };
-    let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    for (variable, _) in std::env::vars_os() {
-        // The variables that cargo sets for a test would make build scripts run again.
-        let name = variable.to_string_lossy();
-        let own = name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_");
-        if own || name == "OUT_DIR" {
-            cargo.env_remove(&variable);
-        }
-    }
     // A debug build uses the features of the whole workspace, as the tests do. A release build has
     // no mutants.
     let packages: &[&str] = match profile {
         "dev" => &["--workspace"],
         _ => &["-p", "bossd", "-p", "bossctl", "-p", "harness"],
     };
-    let status = cargo
+    let status = cargo()
         .args(["build", "--quiet", "--profile", profile, "--target-dir"])
         .arg(target)
         .args(packages)

@@ -16,7 +16,7 @@ mod stalling;
 pub mod store;
 
 pub use bed::{Acting, Bed, Seen, acting, agreed, plan, until};
-pub use binaries::{bossctl, bossd, first_bossd, witness};
+pub use binaries::{bossctl, bossd, cargo, first_bossd, witness};
 pub use clock::boot_ns;
 pub use judge::{Edge, Line};
 pub use stalling::StallingDisk;
