@@ -68,11 +68,7 @@ struct UnitStop {
 impl UnitStop {
     /// Stops the units in order, and kills what is left at `kill_at`.
     fn carry_out(mut self, mut kill_at: Moment) -> Result<Vec<String>, String> {
-        // A busy systemd stops nothing in order, and kills without its help take longer. So they
-        // begin early, if there are units to kill.
-        let now = clock::now();
-        let early = now.plus(self.limit.left_until_either(now).part(3)).earliest(kill_at);
-        let answer_by = if self.followers.is_empty() { kill_at } else { early };
+        let answer_by = answer_by(&self.followers, clock::now(), self.limit).earliest(kill_at);
         let asked = self.until(answer_by).ask(&mut self.followers, &[]);
         if asked.is_err() && answer_by.over_when_either(clock::now()) {
             kill_at = answer_by;
@@ -90,7 +86,9 @@ impl UnitStop {
         let (mut has_answered, mut is_unmounted) = (false, false);
         loop {
             let kills_now = kill_at.over_when_either(clock::now());
-            let is_silent = (asked.is_err() || self.systemd.stop_is_left()) && !has_answered;
+            // Once it has taken the stop order, systemd gets time for its answer after the first kills.
+            let is_silent =
+                (asked.is_err() && kills == 0 || self.systemd.stop_is_left()) && !has_answered;
             let patience = if is_silent { clock::now().plus(ANSWER) } else { self.limit };
             let until = self.until(if kills_now { patience } else { kill_at });
             let answer = until.ask(&mut self.followers, &[]);
@@ -177,6 +175,16 @@ fn left(active: &[String], running: &[UnitProcess]) -> String {
     active.into_iter().chain(running).collect::<Vec<_>>().join("; ")
 }
 
+/// Returns how long to wait for the first answer of systemd. A busy one stops nothing in order, and
+/// kills without its help take longer, so they then begin early. Units that only systemd can end keep
+/// their time: a kill would end their `ExecStop=`, and not what they have started.
+fn answer_by(followers: &Followers, now: Moment, limit: Moment) -> Moment {
+    if followers.is_empty() || !followers.can_end_without_systemd() {
+        return limit;
+    }
+    now.plus(limit.left_until_either(now).part(3))
+}
+
 /// Returns when kills begin: for the last quarter of the time or for [`KILLING`], whichever is
 /// longer, but not before half of the time is over.
 fn kill_at(now: Moment, limit: Moment) -> Moment {
@@ -196,6 +204,19 @@ mod tests {
         assert_eq!(left(Span::from_millis(2000)), Span::from_millis(1500));
         assert_eq!(left(Span::from_millis(500)), Span::from_millis(350));
         assert_eq!(left(Span::from_millis(200)), Span::from_millis(100));
+    }
+
+    #[test]
+    fn a_busy_systemd_is_given_up_early_only_if_kills_end_the_units() {
+        let now = Moment::default().plus(Span::from_secs(9));
+        let waited = |units: &[&str]| {
+            let units: Vec<_> = units.iter().map(|unit| (*unit).to_owned()).collect();
+            let followers = Followers::of("boss.target", &units);
+            answer_by(&followers, now, now.plus(Span::from_secs(3))).left_until_either(now)
+        };
+        assert_eq!(waited(&["a.service"]), Span::from_secs(1));
+        assert_eq!(waited(&["a.service", "b.swap"]), Span::from_secs(3));
+        assert_eq!(waited(&[]), Span::from_secs(3));
     }
 
     #[test]
