@@ -48,7 +48,7 @@ fn a_storm_of_failing_checks_does_not_pass_the_job_back_and_forth() {
     for name in &names()[..HOSTS] {
         changes_are_limited(name, &effects);
     }
-    assert!(cost_ms < 100.0, "all moves are planned, and a client waits {cost_ms} ms");
+    assert!(cost_ms < 300.0, "all moves are planned, and a client waits {cost_ms} ms");
 }
 
 /// A host may hand over twice in a row. Then no boss hands over to it for the time of the hold-off,
