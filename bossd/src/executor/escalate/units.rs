@@ -42,7 +42,7 @@ pub(super) async fn end(
         (target.to_owned(), transition.to_owned(), Systemctl::new(spared.clone()));
     let work = move || {
         // Even if systemd does not answer, time remains for kills.
-        let kill_at = kill_at(clock::now(), limit);
+        let kill_at = kill_at(&followers, clock::now(), limit);
         UnitStop { systemd, target: of, followers, transition, limit }.carry_out(kill_at)
     };
     let ended = tokio::select! {
@@ -186,10 +186,12 @@ fn answer_by(followers: &Followers, now: Moment, limit: Moment) -> Moment {
 }
 
 /// Returns when kills begin: for the last quarter of the time or for [`KILLING`], whichever is
-/// longer, but not before half of the time is over.
-fn kill_at(now: Moment, limit: Moment) -> Moment {
+/// longer, but not before half of the time is over. Units that only systemd can end keep all but
+/// [`KILLING`], for their `ExecStop=`.
+fn kill_at(followers: &Followers, now: Moment, limit: Moment) -> Moment {
     let left = limit.left_until_either(now);
-    now.plus(left.minus(KILLING.max(left.part(4)).min(left.part(2))))
+    let share = if followers.can_end_without_systemd() { left.part(4) } else { Span::ZERO };
+    now.plus(left.minus(KILLING.max(share).min(left.part(2))))
 }
 
 #[cfg(test)]
@@ -200,7 +202,12 @@ mod tests {
     #[test]
     fn units_are_killed_only_shortly_before_the_deadline() {
         let now = Moment::default().plus(Span::from_secs(9));
-        let left = |span: Span| kill_at(now, now.plus(span)).left_until_either(now);
+        let left_for = |unit: &str, span: Span| {
+            let followers = Followers::of("boss.target", &[unit.to_owned()]);
+            kill_at(&followers, now, now.plus(span)).left_until_either(now)
+        };
+        assert_eq!(left_for("b.swap", Span::from_millis(2000)), Span::from_millis(1850));
+        let left = |span: Span| left_for("a.service", span);
         assert_eq!(left(Span::from_millis(2000)), Span::from_millis(1500));
         assert_eq!(left(Span::from_millis(500)), Span::from_millis(350));
         assert_eq!(left(Span::from_millis(200)), Span::from_millis(100));
