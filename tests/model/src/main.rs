@@ -11,6 +11,7 @@
 
 mod action;
 mod coverage;
+mod effort;
 mod judge;
 #[cfg(feature = "mutants")]
 mod mutants;
@@ -56,7 +57,7 @@ enum What {
         /// Only mutants whose names contain this.
         #[arg(long, default_value = "")]
         mutant: String,
-        /// Time limit for each mutant, in seconds.
+        /// Seconds of processor time for each mutant.
         #[arg(long, default_value_t = 60)]
         seconds: u64,
     },
@@ -67,7 +68,7 @@ struct Chosen {
     /// Only worlds whose names contain this.
     #[arg(long, default_value = "")]
     world: String,
-    /// Time limit for each world, in seconds.
+    /// Seconds of processor time for each world.
     #[arg(long)]
     seconds: Option<u64>,
 }

@@ -1,10 +1,11 @@
 //! Breaks one rule after the other, to show that the search detects it.
 
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use election::Mutant;
 
+use crate::effort::Effort;
 use crate::search::{Verdict, search};
 use crate::setup::Setup;
 use crate::worlds::{self, Tier};
@@ -45,7 +46,7 @@ pub(crate) fn catch_all(part: &str, limit: Duration, threads: usize) -> bool {
     let mut good = true;
     let (mut caught, mut tried) = (0, 0);
     for (mutant, place) in CAUGHT.iter().filter(|(mutant, _)| mutant.name().contains(part)) {
-        let began = SystemTime::now();
+        let effort = Effort::from_now();
         let mut states = 0;
         let worlds = worlds::all(Tier::Ci).into_iter().filter(|setup| setup.name.contains(place));
         let how = worlds.into_iter().find_map(|setup| {
@@ -55,7 +56,7 @@ pub(crate) fn catch_all(part: &str, limit: Duration, threads: usize) -> bool {
             let Verdict::Violation(text, path) = found.verdict else { return None };
             Some(format!("{}, {} steps: {text}", setup.name, path.len()))
         });
-        let took = began.elapsed().unwrap_or_default().as_secs_f64();
+        let took = effort.so_far().as_secs_f64();
         tried += 1;
         caught += u32::from(how.is_some());
         good &= how.is_some();

@@ -8,12 +8,13 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use stateright::{Checker, HasDiscoveries, Model, Property};
 
 use crate::action::Action;
 use crate::coverage::Mark;
+use crate::effort::Effort;
 use crate::setup::Setup;
 use crate::state::State;
 
@@ -60,6 +61,7 @@ pub(crate) struct Found {
     pub(crate) states: usize,
     /// The length of the longest path that was searched.
     pub(crate) depth: usize,
+    /// Processor time.
     pub(crate) took: Duration,
     pub(crate) verdict: Verdict,
     /// Properties that should have been seen at least once, and were not.
@@ -75,17 +77,20 @@ pub(crate) enum Verdict {
     Violation(String, Vec<Action>),
 }
 
-/// Searches until all states are known, a violation is found, or the time limit is reached.
+/// Searches until all states are known, a violation is found, or the processor time reaches the
+/// limit. The limit does not end a search that has yet to see what its world is there for, so that
+/// the verdict does not depend on the speed of the machine.
 pub(crate) fn search(setup: &Setup, threads: usize, limit: Duration) -> Found {
     let stop = Arc::new(AtomicBool::new(false));
     let over = Arc::new(AtomicBool::new(false));
     let setup = Setup { stop: stop.clone(), ..setup.clone() };
-    let began = SystemTime::now();
+    let effort = Effort::from_now();
     let clock = {
-        let (stop, over) = (stop.clone(), over.clone());
+        let (stop, over, seen) = (stop.clone(), over.clone(), setup.seen.clone());
+        let wanted = if setup.broken.is_none() { setup.sometimes } else { &[] };
         thread::spawn(move || {
             while !over.load(Ordering::Relaxed) {
-                if began.elapsed().unwrap_or_default() >= limit {
+                if effort.so_far() >= limit && wanted.iter().all(|mark| seen.has(*mark)) {
                     stop.store(true, Ordering::Relaxed);
                     return;
                 }
@@ -95,7 +100,7 @@ pub(crate) fn search(setup: &Setup, threads: usize, limit: Duration) -> Found {
     };
     let checker = setup.clone().checker().threads(threads);
     let checker = checker.finish_when(HasDiscoveries::AnyFailures).spawn_bfs().join();
-    let took = began.elapsed().unwrap_or_default();
+    let took = effort.so_far();
     over.store(true, Ordering::Relaxed);
     clock.thread().unpark();
     let cut = stop.swap(false, Ordering::Relaxed);

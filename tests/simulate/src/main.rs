@@ -41,10 +41,10 @@ struct Arguments {
     /// Break every rule, one after the other; fail if the oracle does not notice one
     #[arg(long)]
     mutants: bool,
-    /// Seconds within which each broken rule has to be noticed
+    /// Seconds of processor time within which each broken rule has to be noticed
     #[arg(long, default_value_t = 60)]
     patience: u64,
-    /// Stop after this many seconds
+    /// Stop after this many seconds of processor time
     #[arg(long)]
     seconds: Option<u64>,
     /// Directory for the event log of a failure

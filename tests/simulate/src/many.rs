@@ -5,6 +5,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, SystemTime};
 
+use nix::time::{ClockId, clock_gettime};
 use simulate::{Broken, Outcome, Summary, Tell, faults_of, pair, run};
 
 /// How often a long run reports its progress on stderr.
@@ -14,6 +15,7 @@ pub(crate) struct Worlds {
     pub(crate) broken: Broken,
     pub(crate) from: u64,
     pub(crate) seeds: u64,
+    /// A limit on the processor time, so that the load of the machine does not change the result.
     pub(crate) seconds: Option<u64>,
     /// `from` and `seeds` count the pairs with a store, and the others are left out.
     pub(crate) pairs: bool,
@@ -32,12 +34,12 @@ impl Worlds {
     /// at once, the one with the lowest seed is returned.
     pub(crate) fn run(&self, threads: usize) -> (Summary, Option<Outcome>) {
         let begun = SystemTime::now();
-        let deadline = self.seconds.map(|seconds| begun + Duration::from_secs(seconds));
+        let deadline = self.seconds.map(|seconds| processor_time() + Duration::from_secs(seconds));
         let next = AtomicU64::new(self.from);
         let end = self.from.saturating_add(self.seeds);
         let failed = AtomicBool::new(false);
         let total = Mutex::new(Total { summary: Summary::default(), failure: None, told: begun });
-        let in_time = || deadline.is_none_or(|deadline| SystemTime::now() < deadline);
+        let in_time = || deadline.is_none_or(|deadline| processor_time() < deadline);
         let work = || {
             while !failed.load(Ordering::Relaxed) && in_time() {
                 let number = next.fetch_add(1, Ordering::Relaxed);
@@ -62,6 +64,10 @@ impl Worlds {
         let total = total.into_inner().expect("no thread panics while it adds");
         (total.summary, total.failure)
     }
+}
+
+fn processor_time() -> Duration {
+    clock_gettime(ClockId::CLOCK_PROCESS_CPUTIME_ID).expect("Linux has this clock").into()
 }
 
 impl Total {

@@ -3,12 +3,13 @@
 use std::collections::{HashSet, VecDeque};
 use std::hash::{Hash, Hasher};
 use std::mem::{Discriminant, discriminant};
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use super::judge::Wrong;
 use super::state::{Name, State};
 use super::step::Action;
 use super::worlds::World;
+use crate::effort::Effort;
 
 /// Limits the memory of a search to a few gigabytes.
 const MOST_STATES: usize = 25_000_000;
@@ -33,7 +34,7 @@ pub(super) enum Verdict {
 }
 
 pub(super) fn search(world: &World, limit: Duration) -> Found {
-    let began = SystemTime::now();
+    let effort = Effort::from_now();
     let actions = world.actions();
     let first = world.first();
     let mut known = HashSet::from([fingerprint(&first)]);
@@ -44,7 +45,7 @@ pub(super) fn search(world: &World, limit: Duration) -> Found {
     let verdict = 'search: loop {
         let Some((number, state)) = queue.pop_front() else { break Verdict::Exhaustive };
         searched += 1;
-        let is_late = || began.elapsed().unwrap_or_default() >= limit;
+        let is_late = || effort.so_far() >= limit;
         if steps.len() >= MOST_STATES || (searched.is_multiple_of(ROUND) && is_late()) {
             break Verdict::Cut;
         }
@@ -63,7 +64,7 @@ pub(super) fn search(world: &World, limit: Duration) -> Found {
             queue.push_back((steps.len(), next));
         }
     };
-    let took = began.elapsed().unwrap_or_default();
+    let took = effort.so_far();
     Found { states: known.len(), took, verdict, taken, by_record }
 }
 
