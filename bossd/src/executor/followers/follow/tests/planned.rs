@@ -1,0 +1,70 @@
+//! The planned demote, and what it has in common with the urgent one.
+
+use super::*;
+
+#[test]
+fn a_demote_waits_for_every_unit_and_names_those_still_active() {
+    let bench = Bench::new("ConsistsOf=a.service b.service");
+    bench.write("a.service", "active");
+    let why = bench.stop(&[], false, Duration::from_millis(400)).expect_err("one is active");
+    assert!(why.starts_with("still active: a.service"), "{why}");
+    assert!(why.ends_with("see `systemctl status a.service`"), "{why}");
+    assert_eq!(bench.lines("log")[0], "stop boss.target a.service b.service");
+    // The unit becomes inactive only after a while.
+    let slow = "n=$(cat \"$at/n\" 2>/dev/null || echo 0); echo $((n + 1)) >\"$at/n\"\n\
+                [ \"$n\" -lt 3 ] || echo inactive >\"$at/a.service\"";
+    bench.write("stop", slow);
+    assert_eq!(bench.stop(&[], false, MINUTE), Ok(()));
+    let log = bench.lines("log");
+    assert_eq!(log.last().expect("ordered"), "stop boss.target a.service", "only what is left");
+    assert!(!log.iter().any(|line| line.starts_with("kill")));
+}
+
+#[test]
+fn a_process_that_outlives_its_unit_is_waited_for_and_named() {
+    let bench = Bench::new("Wants=cron.service");
+    let mut job = bench.process_of("cron.service");
+    let why = bench.stop(&[], false, Duration::from_millis(400)).expect_err("a job runs");
+    let wanted = format!("still running: process {} (sleep) of cron.service: see", job.id());
+    assert!(why.starts_with(&wanted), "{why}");
+    assert!(job.try_wait().expect("our child").is_none(), "it was not ended");
+    // The process ends by itself.
+    std::thread::scope(|scope| {
+        let stops = scope.spawn(|| bench.stop(&[], false, MINUTE));
+        while bench.lines("log").len() < 2 {
+            std::thread::yield_now();
+        }
+        assert!(!stops.is_finished(), "a job runs");
+        job.kill().and_then(|()| job.wait()).expect("our child");
+        assert_eq!(stops.join().expect("no panic"), Ok(()));
+    });
+}
+
+#[test]
+fn services_that_a_socket_has_started_are_stopped_even_if_systemd_forgot_the_link() {
+    for urgent in [false, true] {
+        let bench = Bench::new("Wants=calls.socket");
+        bench.write("calls.socket.more", "Accept=yes\nTriggers=");
+        let mut called = bench.process_of("calls@3-7.service");
+        let end = format!("for unit; do case $unit in calls@*) kill {};; esac; done", called.id());
+        bench.write("stop", &end);
+        std::thread::scope(|scope| {
+            let stops = scope.spawn(|| bench.stop(&[], urgent, MINUTE));
+            called.wait().expect("our child");
+            assert_eq!(stops.join().expect("no panic"), Ok(()));
+        });
+        if !urgent {
+            assert_eq!(bench.lines("log"), ["stop boss.target calls.socket calls@3-7.service"]);
+        }
+    }
+}
+
+#[test]
+fn without_followers_no_unit_is_stopped() {
+    let bench = Bench::new("Wants=network.target");
+    bench.write("boss.target", "inactive");
+    for urgent in [false, true] {
+        assert_eq!(bench.stop(&[], urgent, MINUTE), Ok(()));
+    }
+    assert!(bench.lines("log").is_empty());
+}

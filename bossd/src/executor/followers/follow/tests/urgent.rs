@@ -1,0 +1,188 @@
+//! The urgent demote.
+
+use super::*;
+
+#[test]
+fn in_an_emergency_a_process_that_outlives_its_unit_is_killed() {
+    let bench = Bench::new("Wants=backup.timer");
+    bench.write("backup.timer.more", "Triggers=backup.service");
+    let mut job = bench.process_of("backup.service");
+    let mut other = bench.process_of("other.service");
+    assert_eq!(bench.stop(&[], true, MINUTE), Ok(()));
+    job.wait().expect("it was killed");
+    assert!(other.try_wait().expect("our child").is_none(), "nobody else's was");
+    other.kill().and_then(|()| other.wait()).expect("our child");
+    // The timer is stopped first, or it could start the service again.
+    assert_eq!(bench.lines("log"), ["stop --no-block boss.target backup.timer backup.service"]);
+}
+
+#[test]
+fn an_urgent_demote_stops_recorded_units_before_it_asks_systemd() {
+    let bench = Bench::new("Wants=new.service");
+    for unit in ["kept.service", "new.service"] {
+        bench.write(unit, "active");
+    }
+    bench.write("stop", "for unit; do echo inactive >\"$at/$unit\"; done");
+    assert_eq!(bench.stop(&["kept.service"], true, MINUTE), Ok(()));
+    let wanted =
+        ["stop --no-block boss.target kept.service", "stop --no-block boss.target new.service"];
+    assert_eq!(bench.lines("log"), wanted);
+    // Without new units there is one more call, to check the result of the order.
+    fs::remove_file(bench.path().join("shown")).expect("it was asked");
+    assert_eq!(bench.stop(&["new.service"], true, MINUTE), Ok(()));
+    assert_eq!(bench.lines("shown"), ["2"], "the target and the unit");
+}
+
+#[test]
+fn in_an_emergency_systemd_is_told_to_kill_what_only_it_can_find() {
+    let bench = Bench::new("Wants=a.service b.timer");
+    bench.write("a.service", "deactivating");
+    bench.write("kill", "echo failed >\"$at/a.service\"");
+    assert_eq!(bench.stop(&[], true, SECONDS), Ok(()));
+    let log = bench.lines("log");
+    assert_eq!(log[0], "stop --no-block boss.target b.timer a.service");
+    assert!(log.contains(&"kill --signal=KILL -- a.service".to_owned()), "{log:?}");
+}
+
+/// Returns a command that ends with status 7 when it gets SIGTERM, and writes a line when it is ready
+/// for that.
+fn orderly() -> Command {
+    let mut command = Command::new("sh");
+    command.args(["-c", "trap 'exit 7' TERM; echo; while :; do sleep 0.01; done"]);
+    command.stdout(Stdio::piped());
+    command
+}
+
+#[test]
+fn in_an_emergency_a_service_may_end_in_order_whether_systemd_is_busy_or_not() {
+    for is_busy in [false, true] {
+        let bench = Bench::new("");
+        bench.write("a.service", "active");
+        let mut service = started(&bench.path().join("proc"), "a.service", &mut orderly());
+        let mut output = service.stdout.take().expect("piped");
+        std::io::Read::read_exact(&mut output, &mut [0]).expect("it is ready");
+        if is_busy {
+            bench.write("stop", "exec sleep 5");
+            bench.write("busy", "exec sleep 5");
+        } else {
+            // Its ExecStop takes a moment.
+            let stop =
+                format!("sleep 0.1; kill {}; echo inactive >\"$at/a.service\"", service.id());
+            bench.write("stop", &stop);
+        }
+        assert_eq!(bench.stop(&["a.service"], true, SECONDS), Ok(()), "busy: {is_busy}");
+        let status = service.wait().expect("our child");
+        assert_eq!(status.code(), Some(7), "busy: {is_busy}: it was killed");
+    }
+}
+
+#[test]
+fn in_an_emergency_a_service_that_ignores_its_end_or_is_restarted_is_killed() {
+    let bench = Bench::new("");
+    bench.write("a.service", "active");
+    let mut stubborn = Command::new("sh");
+    stubborn.args(["-c", "trap '' TERM; while :; do sleep 0.01; done"]);
+    let mut stubborn = started(&bench.path().join("proc"), "a.service", &mut stubborn);
+    std::thread::scope(|scope| {
+        let stops = scope.spawn(|| bench.stop(&["a.service"], true, SECONDS));
+        stubborn.wait().expect("it was killed");
+        // systemd has restarted it, and reports its end only after the second kill.
+        let mut again = bench.process_of("a.service");
+        again.wait().expect("it was killed");
+        bench.write("a.service", "failed");
+        assert_eq!(stops.join().expect("no panic"), Ok(()));
+    });
+}
+
+#[test]
+fn an_urgent_demote_does_not_ask_about_units_if_none_can_follow() {
+    let bench = Bench { may_be_followed: |_| false, ..Bench::new("") };
+    bench.write("stop", "exec sleep 9");
+    assert_eq!(bench.stop(&[], true, SECONDS), Ok(()));
+    while bench.lines("log").is_empty() {
+        std::thread::yield_now();
+    }
+    assert_eq!(bench.lines("log"), ["stop --no-block boss.target"]);
+    assert!(bench.lines("shown").is_empty(), "systemd may be busy");
+}
+
+#[test]
+fn a_service_that_is_not_recorded_ends_by_its_unit_file_if_systemd_is_busy() {
+    for recorded in [&[][..], &["kept.service"][..]] {
+        let bench = Bench { parts_of: |_| vec!["late.service".to_owned()], ..Bench::new("") };
+        let (mut late, mut other) =
+            (bench.process_of("late.service"), bench.process_of("b.service"));
+        bench.write("stop", "exec sleep 9");
+        bench.write("busy", "exec sleep 9");
+        let ended = bench.stop(recorded, true, SECONDS);
+        assert_eq!(ended.is_ok(), !recorded.is_empty(), "files prove nothing: {ended:?}");
+        assert!(late.try_wait().expect("our child").is_some(), "{recorded:?}: it runs on");
+        assert!(other.try_wait().expect("our child").is_none(), "it does not follow the boss");
+        other.kill().and_then(|()| other.wait()).expect("our child");
+    }
+}
+
+#[test]
+fn without_systemctl_an_urgent_demote_fails_but_kills_the_processes() {
+    let bench = Bench::new("");
+    let mut job = bench.process_of("a.service");
+    fs::remove_file(bench.path().join("systemctl")).expect("ours");
+    assert!(bench.start().is_err());
+    assert!(bench.stop(&["a.service"], false, MINUTE).is_err());
+    assert!(job.try_wait().expect("our child").is_none(), "not by force yet");
+    assert!(bench.stop(&["a.service"], true, MINUTE).is_err());
+    job.wait().expect("it was killed");
+}
+
+#[test]
+fn a_hanging_stop_does_not_prevent_killing_and_naming_what_is_left() {
+    let bench = Bench::new("");
+    let mut job = bench.process_of("a.service");
+    bench.write("stop", "exec sleep 9");
+    let why = bench.stop(&["a.service"], true, Duration::from_secs(4));
+    assert_eq!(why, Ok(()), "it said that the unit is inactive");
+    job.wait().expect("it was killed");
+    bench.write("a.service", "active");
+    // systemd answers queries, so it is not just busy.
+    let why = bench.stop(&["a.service"], true, Duration::from_secs(4)).expect_err("it hangs");
+    assert!(why.starts_with("still active: a.service (systemctl stop: not done"), "{why}");
+}
+
+#[test]
+fn a_busy_systemd_is_not_waited_for_if_all_processes_and_mounts_have_ended() {
+    // Nothing is mounted at this place, so it cannot be unmounted either.
+    let stays = "30 24 0:30 / /boss-test/none rw - tmpfs none rw";
+    for (unit, mounts, is_enough) in [
+        ("a.service", stays, true),
+        ("boss.mount", stays, true),
+        ("boss\\x2dtest-none.mount", stays, false),
+        ("boss\\x2dtest-none.mount", "", true),
+        ("dev-sda9.swap", "", false),
+    ] {
+        let bench = Bench::new("");
+        bench.write("mounts", mounts);
+        let mut job = bench.process_of(unit);
+        // systemd answers nothing, but has the order.
+        bench.write("stop", "exec sleep 5");
+        bench.write("busy", "exec sleep 5");
+        let ended = bench.stop(&[unit], true, Duration::from_millis(600));
+        assert_eq!(ended.is_ok(), is_enough, "{unit}: {ended:?}");
+        job.wait().expect("it was killed");
+    }
+}
+
+#[test]
+fn a_busy_systemd_is_waited_for_if_only_it_can_end_a_service() {
+    let bench = Bench::new("Wants=nfs-server.service");
+    let about = "RemainAfterExit=yes\nExecStop={ path=/usr/sbin/rpc.nfsd }";
+    bench.write("nfs-server.service.more", about);
+    bench.write("start", "echo active >\"$at/nfs-server.service\"");
+    assert_eq!(bench.start(), Ok(()));
+    let recorded = Record::of_followers(bench.path()).read();
+    let recorded: Vec<_> = recorded.iter().map(String::as_str).collect();
+    // It has no process that could be killed.
+    bench.write("stop", "exec sleep 5");
+    bench.write("busy", "exec sleep 5");
+    let why = bench.stop(&recorded, true, Duration::from_millis(600)).expect_err("it is active");
+    assert!(why.starts_with("still active: nfs-server.service"), "{why}");
+}
