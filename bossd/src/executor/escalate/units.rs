@@ -1,8 +1,8 @@
 //! `on-fence-failure = "stop-units"`: stops the units that follow the boss by its target. Units
-//! that take too long are killed. This succeeds only if each unit is reported inactive and none of
-//! its processes runs. systemctl talks to the service manager directly and needs no bus. All of
-//! this runs on a thread, because the permit's loop must not wait for programs or a search through
-//! all processes.
+//! that take too long are killed, except those that only their `ExecStop=` ends. This succeeds only
+//! if each unit is reported inactive and none of its processes runs. systemctl talks to the service
+//! manager directly and needs no bus. All of this runs on a thread, because the permit's loop must
+//! not wait for programs or a search through all processes.
 #![allow(clippy::disallowed_methods, reason = "nothing here runs on the permit's loop")]
 
 use std::time::{Duration, Instant};
@@ -80,7 +80,7 @@ impl UnitStop {
         }
         let (processes, mounts) = (Processes::here(), Mounts::here());
         self.followers.add(processes.of(&self.followers).iter().map(|running| &running.unit));
-        let units = self.followers.units();
+        let (units, only_stop) = (self.followers.units(), processes.only_stop(&self.followers));
         self.order_to_stop(&units, kill_at);
         let (mut kills, mut systemd_kills, mut active) = (0, false, units);
         let (mut has_answered, mut is_unmounted) = (false, false);
@@ -119,7 +119,8 @@ impl UnitStop {
                         "killing what does not stop in time: {left}"
                     );
                 }
-                running.iter().for_each(UnitProcess::kill);
+                let may_die = |unit: &String| !only_stop.contains(unit);
+                running.iter().filter(|it| may_die(&it.unit)).for_each(UnitProcess::kill);
                 if is_busy {
                     is_unmounted = mounts.end(&self.followers, Instant::now() + UNMOUNTING);
                 }
@@ -129,7 +130,7 @@ impl UnitStop {
                     && (running.is_empty() || kills > 0)
                     && !std::mem::replace(&mut systemd_kills, true)
                 {
-                    self.kill(&active);
+                    self.kill(&active.iter().filter(|it| may_die(it)).cloned().collect::<Vec<_>>());
                 }
                 kills += 1;
             }
@@ -224,6 +225,37 @@ mod tests {
         assert_eq!(waited(&["a.service"]), Span::from_secs(1));
         assert_eq!(waited(&["a.service", "b.swap"]), Span::from_secs(3));
         assert_eq!(waited(&[]), Span::from_secs(3));
+    }
+
+    #[test]
+    fn a_service_that_only_its_stop_command_ends_is_not_killed() {
+        let bench = Bench::new();
+        // After a kill, systemd reports a unit as failed.
+        bench.hook(
+            "systemctl",
+            "[ $3 != kill ] || touch @/killed
+             [ $3 = show ] || exit 0
+             state=deactivating; [ ! -e @/killed ] || state=failed
+             shift 5; for unit; do printf 'Id=%s\\nActiveState=%s\\n\\n' $unit $state; done",
+        );
+        let program = bench.path("hooks.d/systemctl");
+        let end = |recorded: &[&str], time: Span| {
+            let recorded: Vec<_> = recorded.iter().map(|unit| (*unit).to_owned()).collect();
+            let stop = UnitStop {
+                systemd: Systemctl::at(program.to_str().expect("plain"), Spared::default()),
+                target: "a-test.target".to_owned(),
+                followers: Followers::of("a-test.target", &recorded),
+                transition: String::new(),
+                limit: clock::now().plus(time),
+            };
+            stop.carry_out(clock::now().plus(time.part(10)))
+        };
+        let why = end(&["a-test.service", "a-test.service.lasts"], Span::from_secs(1));
+        assert!(why.is_err() && !bench.path("killed").exists(), "{why:?}");
+        assert_eq!(
+            end(&["a-test.service"], Span::from_secs(10)),
+            Ok(vec!["a-test.service".into()])
+        );
     }
 
     #[test]

@@ -7,12 +7,12 @@ mod urgent;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use super::links::{may_be_followed, parts_of};
+use super::links::{Parts, may_be_followed, parts_of};
 use super::mounts::Mounts;
 use super::processes::{Processes, UnitProcess, describe};
 use super::start::{start, start_again};
-use super::systemctl::{Properties, Systemctl};
-use super::units::{Followers, has_ended};
+use super::systemctl::Systemctl;
+use super::units::{Followers, UnitProperties, has_ended};
 use crate::executor::record::Record;
 use crate::executor::runner::tree::Spared;
 use crate::hooks::plan::RUN_DIRECTORY;
@@ -70,7 +70,7 @@ struct Stop<'s> {
     /// Returns whether any unit may follow the target, without asking systemd.
     may_be_followed: fn(&str) -> bool,
     /// Returns the units that are part of the target, without asking systemd.
-    parts_of: fn(&str) -> Vec<String>,
+    parts_of: fn(&str) -> Parts,
 }
 
 impl Stop<'_> {
@@ -85,24 +85,21 @@ impl Stop<'_> {
             let _ = self.systemd.until(Instant::now()).stop(&["--no-block", self.target]);
             return Ok(());
         }
-        // An urgent demote stops the recorded units before it asks systemd. A promote records them
-        // before its first hook. Without them, only a unit that another hook has started can follow.
-        // systemd knows it best. If systemd is busy, the files of the units have to do.
-        if !self.urgent || self.followers.is_empty() {
-            let until = if self.urgent { part(end, 3) } else { end };
-            let units = match self.systemd.until(until).ask(&mut self.followers, &[]) {
-                Ok(units) => units,
-                Err(why) if self.urgent => {
-                    return UrgentStop::new(self, end).unanswered(why).carry_out();
-                }
-                Err(why) => return Err(why),
-            };
-            if self.followers.is_empty() && is_over(units.get(self.target)) {
-                return Ok(());
-            }
+        if self.urgent {
+            return UrgentStop::new(self, end).carry_out();
+        }
+        let units = self.systemd.until(end).ask(&mut self.followers, &[])?;
+        if self.has_nothing_to_stop(&units) {
+            return Ok(());
         }
         self.add_instances();
-        if self.urgent { UrgentStop::new(self, end).carry_out() } else { self.stop_in_order(end) }
+        self.stop_in_order(end)
+    }
+
+    /// Returns whether no unit follows the target, and the target has ended too.
+    fn has_nothing_to_stop(&self, units: &UnitProperties) -> bool {
+        let state = units.get(self.target).and_then(|target| target.get("ActiveState"));
+        self.followers.is_empty() && state.is_some_and(|state| has_ended(state))
     }
 
     /// The planned demote. `systemctl stop TARGET` returns long before the units have ended, so each
@@ -212,11 +209,6 @@ fn left_of(end: Instant) -> Duration {
 /// Returns when the first of `of` equal parts of the remaining time is over.
 fn part(end: Instant, of: u32) -> Instant {
     Instant::now() + left_of(end) / of
-}
-
-/// Returns whether the unit with these properties has ended.
-fn is_over(unit: Option<&Properties>) -> bool {
-    unit.and_then(|unit| unit.get("ActiveState")).is_some_and(|state| has_ended(state))
 }
 
 /// If no time limit is given.

@@ -2,6 +2,7 @@
 //! processes: with `KillMode=process`, as Debian's cron has it, or when systemd has given up.
 //! systemd does not count them any more, and `systemctl kill` may not reach them.
 
+use std::collections::BTreeSet;
 use std::fmt;
 
 use nix::sys::signal::{Signal, kill};
@@ -52,9 +53,33 @@ impl Processes {
         let running = self.of(followers);
         if running.is_empty() { self.of(followers) } else { running }
     }
+
+    /// Returns the services whose processes must not be killed, because they have none except their
+    /// stop commands. A kill of `docker compose down` would leave the containers running, and
+    /// systemd would report the service as ended and never run that command again.
+    pub(crate) fn only_stop(&self, followers: &Followers) -> BTreeSet<String> {
+        let mut services: BTreeSet<_> = followers.lasting().cloned().collect();
+        if services.is_empty() {
+            return services;
+        }
+        for process in self.of(followers) {
+            if services.contains(&process.unit) && process.does_the_job() {
+                services.remove(&process.unit);
+            }
+        }
+        services
+    }
 }
 
 impl UnitProcess {
+    /// Returns whether the process runs and is no stop command: systemd sets `SERVICE_RESULT` only
+    /// for `ExecStop=` and `ExecStopPost=`.
+    fn does_the_job(&self) -> bool {
+        let is_mark = |variable: &[u8]| variable.starts_with(b"SERVICE_RESULT=");
+        let environment = std::fs::read(format!("/proc/{}/environ", self.pid)).unwrap_or_default();
+        !environment.split(|byte| *byte == 0).any(is_mark) && Watched::of(self.pid).is_some()
+    }
+
     /// Asks the process to end in order, as systemd does.
     pub(super) fn terminate(&self) {
         self.signal(Signal::SIGTERM);
@@ -93,14 +118,24 @@ const MOST_TOLD: usize = 5;
 #[cfg(test)]
 pub(super) mod tests {
     use std::fs;
+    use std::io::Read;
     use std::path::Path;
-    use std::process::{Child, Command};
+    use std::process::{Child, Command, Stdio};
 
     use super::*;
 
     /// Starts a process in this unit.
     pub(in super::super) fn process_of(proc: &Path, unit: &str) -> Child {
         started(proc, unit, Command::new("sleep").arg("60"))
+    }
+
+    /// Starts a process in this unit, as systemd starts `ExecStop=`. Returns when it runs.
+    pub(in super::super) fn stop_command_of(proc: &Path, unit: &str) -> Child {
+        let mut command = Command::new("sh");
+        command.args(["-c", "echo; read -r _"]).env("SERVICE_RESULT", "success");
+        let mut child = started(proc, unit, command.stdin(Stdio::piped()).stdout(Stdio::piped()));
+        child.stdout.take().expect("piped").read_exact(&mut [0]).expect("it runs");
+        child
     }
 
     /// Starts this command in this unit.
@@ -127,6 +162,25 @@ pub(super) mod tests {
         assert_eq!(processes.of_with_retry(&units), []);
         assert!(other.try_wait().expect("our child").is_none(), "it runs");
         other.kill().and_then(|()| other.wait()).expect("our child");
+    }
+
+    #[test]
+    fn a_service_only_stops_if_it_has_no_process_except_its_stop_commands() {
+        let home = tempfile::tempdir().expect("a directory");
+        let lasting = ["daemon.service", "idle.service", "stops.service"].map(str::to_owned);
+        let mut followers = Followers::of("boss.target", &["other.service".to_owned()]);
+        followers.add(lasting.iter());
+        followers.add_lasting(lasting.to_vec());
+        let children = [
+            process_of(home.path(), "daemon.service"),
+            stop_command_of(home.path(), "daemon.service"),
+            stop_command_of(home.path(), "stops.service"),
+        ];
+        let found = Processes::at(home.path()).only_stop(&followers);
+        assert_eq!(Vec::from_iter(found), ["idle.service", "stops.service"]);
+        for mut child in children {
+            child.kill().and_then(|()| child.wait()).expect("our child");
+        }
     }
 
     #[test]

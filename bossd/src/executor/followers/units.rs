@@ -96,14 +96,22 @@ impl Followers {
     /// Returns whether all units can be ended without systemd: processes by a kill, and mounts by an
     /// unmount. Only systemd knows the device of a swap unit and runs the `ExecStop=` of a service.
     pub(crate) fn can_end_without_systemd(&self) -> bool {
-        let lasts = |unit: &String| LASTING.iter().any(|kind| unit.ends_with(kind));
-        self.lasting.is_empty()
-            && !self.units.keys().any(|unit| lasts(unit) && MountPoint::of(unit).is_none())
+        !self.units.keys().any(|unit| self.needs_systemd(unit))
+    }
+
+    fn needs_systemd(&self, unit: &str) -> bool {
+        let is_in_kernel = LASTING.iter().any(|kind| unit.ends_with(kind));
+        self.lasting.contains(unit) || is_in_kernel && MountPoint::of(unit).is_none()
     }
 
     /// Adds services that only their `ExecStop=` ends.
     pub(super) fn add_lasting(&mut self, services: Vec<String>) {
         self.lasting.extend(services);
+    }
+
+    /// Returns the services that only their `ExecStop=` ends.
+    pub(super) fn lasting(&self) -> impl Iterator<Item = &String> {
+        self.lasting.iter()
     }
 
     /// Returns where the mount and automount units mount something.
@@ -181,8 +189,9 @@ impl Followers {
         self.units.iter().filter_map(|(unit, is_started)| is_started.then_some(unit))
     }
 
-    /// Returns which services leave containers or virtual machines running that cannot be
-    /// recognized as theirs; `None` if no service does.
+    /// Returns what a demote cannot promise; `None` if there is no such thing. Some services leave
+    /// containers or virtual machines running that cannot be recognized as theirs. Some units can only
+    /// be ended by systemd.
     pub(super) fn outlived(&self) -> Option<String> {
         let outlived = self.units.keys().filter_map(|unit| {
             let (_, groups) = OUTLIVED.iter().find(|(service, _)| unit == service)?;
@@ -192,7 +201,14 @@ impl Followers {
                 self.target
             ))
         });
-        let outlived: Vec<_> = outlived.collect();
+        let need_systemd = self.units.keys().filter(|unit| self.needs_systemd(unit)).map(|unit| {
+            format!(
+                "{unit} follows the boss by {}, but only systemd can end it, so an urgent demote \
+                 fails while systemd is busy: see on-fence-failure in cluster.toml(5)",
+                self.target
+            )
+        });
+        let outlived: Vec<_> = outlived.chain(need_systemd).collect();
         (!outlived.is_empty()).then(|| outlived.join("; "))
     }
 
@@ -341,11 +357,13 @@ mod tests {
     fn a_service_without_a_process_ends_only_with_its_exec_stop() {
         let recorded = ["a.service", "nfs-server.service"].map(str::to_owned);
         let mut followers = Followers::of("boss.target", &recorded);
-        assert!(followers.can_end_without_systemd());
+        assert!(followers.can_end_without_systemd() && followers.outlived().is_none());
         followers.add_lasting(vec!["nfs-server.service".to_owned()]);
         let after_a_crash = Followers::of("boss.target", &followers.to_remember());
         for followers in [followers, after_a_crash] {
             assert!(!followers.can_end_without_systemd());
+            let told = followers.outlived().expect("the operator has to know");
+            assert!(told.starts_with("nfs-server.service follows") && !told.contains("a.service"));
             assert_eq!(followers.units(), recorded, "the mark is no unit");
         }
     }

@@ -5,6 +5,7 @@
 use harness::until;
 use systemd::{Machine, Site};
 
+use crate::busy_systemd::COMPOSE;
 use crate::possible;
 use crate::services::degraded;
 
@@ -94,6 +95,10 @@ fn a_broken_follower_fails_the_promote_is_restarted_or_is_reported() {
     assert!(report.contains("libvirtd.service follows the boss"), "{report}");
     follows_no_more(machine, "libvirtd.service");
 
+    follows(machine, "compose.service", COMPOSE);
+    is_not_cut_short(machine);
+    follows_no_more(machine, "compose.service");
+
     follows(machine, "job.service", JOB);
     follows(machine, "unsteady.service", UNSTEADY);
     let boss = site.start_all();
@@ -108,6 +113,22 @@ fn a_broken_follower_fails_the_promote_is_restarted_or_is_reported() {
     ends_and_comes_back(machine);
     site.agree_on(&boss);
     site.judge(Some(&boss));
+}
+
+/// A kill of the only command that ends a job would leave the job running.
+fn is_not_cut_short(machine: &Machine) {
+    let promote = call(machine, "promote", "BOSS_DEADLINE_MS=10000");
+    assert!(promote.success, "{}", promote.text);
+    machine.done("touch /run/slow");
+    for attempt in 1..=2 {
+        let demote = call(machine, "demote", "BOSS_URGENT=1 BOSS_DEADLINE_MS=500");
+        assert!(!demote.success, "attempt {attempt} has succeeded while the job runs");
+    }
+    machine.done("rm /run/slow");
+    let demote = call(machine, "demote", "BOSS_URGENT=1 BOSS_DEADLINE_MS=5000");
+    assert!(demote.success && !machine.path("/run/containers").exists(), "{}", demote.text);
+    let report = machine.done("bossd --check");
+    assert!(report.contains("compose.service follows the boss"), "{report}");
 }
 
 /// Stops the service from outside of bossd, in three ways.

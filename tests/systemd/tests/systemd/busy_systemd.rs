@@ -126,24 +126,44 @@ fn an_urgent_demote_lets_services_end_in_order_without_waiting_for_systemd() {
 }
 
 #[test]
-fn an_urgent_demote_ends_a_service_that_is_not_recorded_while_systemd_is_busy() {
+fn an_urgent_demote_ends_units_that_are_not_recorded_while_systemd_is_busy() {
     let Some((tree, packages)) = possible() else { return };
     let mut site = Site::configured_some(&tree, &packages, 1);
     site.alone();
     let machine = site.machine(0);
     machine.done(HOST);
-    // A hook starts it, and no check has seen it yet.
+    // A hook starts them, and no check has seen them yet.
     machine.done("systemctl disable --quiet web.service srv-share.mount");
-    machine.done("systemctl start web.service");
+    machine.done("systemctl start web.service srv-share.mount");
     until("the service runs", || holds(machine).then_some(()));
     keep_busy(machine, "2.5");
     let demoted = call(machine, "demote", "BOSS_URGENT=1 BOSS_DEADLINE_MS=2000");
-    assert!(!holds(machine), "{}", demoted.text);
+    assert!(demoted.success && !holds(machine), "{}", demoted.text);
     assert!(machine.path("/run/busy").exists(), "it waited for systemd");
     until("systemd has time again", || (!machine.path("/run/busy").exists()).then_some(()));
     machine.done("systemctl daemon-reload");
     assert!(!holds(machine), "it was started again");
+
+    machine.done(COMPOSE);
+    machine.done("systemctl start compose.service");
+    keep_busy(machine, "2.5");
+    let demoted = call(machine, "demote", "BOSS_URGENT=1 BOSS_DEADLINE_MS=1000");
+    assert!(!demoted.success && demoted.text.contains("compose.service"), "{}", demoted.text);
 }
+
+/// It has no process, as a unit around `docker compose`. Its stop waits as long as a file exists.
+pub(crate) const COMPOSE: &str = "cat >/etc/systemd/system/compose.service <<'EOF'
+[Unit]
+PartOf=boss.target
+[Service]
+Type=oneshot
+RemainAfterExit=yes
+ExecStart=touch /run/containers
+ExecStop=/bin/sh -c 'while [ -e /run/slow ]; do sleep 0.01; done; rm /run/containers'
+[Install]
+WantedBy=boss.target
+EOF
+systemctl daemon-reload";
 
 /// Its promote and its demote wait as long as a file exists.
 const WAITS: &str = "#!/bin/sh

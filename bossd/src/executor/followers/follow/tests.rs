@@ -9,7 +9,7 @@ use std::fs;
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 
-use super::super::processes::tests::{process_of, started};
+use super::super::processes::tests::{process_of, started, stop_command_of};
 use super::*;
 
 /// An imitation of systemctl. It reads the state of each unit from the file `UNIT` and further
@@ -45,7 +45,7 @@ const SECONDS: Duration = Duration::from_secs(4);
 struct Bench {
     home: tempfile::TempDir,
     may_be_followed: fn(&str) -> bool,
-    parts_of: fn(&str) -> Vec<String>,
+    parts_of: fn(&str) -> Parts,
 }
 
 impl Bench {
@@ -64,7 +64,7 @@ impl Bench {
         drop(pipe);
         assert!(writer.wait().expect("our child").success());
         fs::create_dir(home.path().join("proc")).expect("a directory");
-        let bench = Self { home, may_be_followed: |_| true, parts_of: |_| Vec::new() };
+        let bench = Self { home, may_be_followed: |_| true, parts_of: |_| Parts::default() };
         bench.write("boss.target", "active");
         bench.write("boss.target.more", of_target);
         bench
@@ -90,6 +90,12 @@ impl Bench {
 
     fn process_of(&self, unit: &str) -> Child {
         process_of(&self.path().join("proc"), unit)
+    }
+
+    /// From now on, systemd answers nothing.
+    fn keep_busy(&self) {
+        self.write("stop", "exec sleep 9");
+        self.write("busy", "exec sleep 9");
     }
 
     fn start(&self) -> Result<(), String> {

@@ -6,15 +6,14 @@
 //!    (`ExecStop=`). Processes that systemd does not stop get SIGTERM from here: all of them if it
 //!    is busy, otherwise those that outlive their units.
 //! 2. During the second half, all processes are killed, again and again, because systemd may restart
-//!    a service (`Restart=`).
+//!    a service (`Restart=`). The stop commands of a service without other processes are spared.
 //! 3. If systemd is busy, mounts are unmounted here as soon as no process is left.
 //!
-//! A hook may have started a service that is not recorded yet. If systemd is busy, such services are
-//! found by their unit files, and end like the others.
+//! A hook may have started a unit that is not recorded yet. If systemd is busy, such units are found
+//! by their files, and end like the others.
 //!
 //! The demote has succeeded if no process is left and systemd reports the units inactive. A busy
-//! systemd reports nothing, but it has the order, and handles it before it starts anything. That
-//! is not enough if nothing was recorded: the files do not show all that follows the boss.
+//! systemd reports nothing, but it has the order, and handles it before it starts anything.
 
 use std::collections::BTreeSet;
 use std::sync::mpsc::Receiver;
@@ -22,6 +21,8 @@ use std::time::{Duration, Instant};
 
 use super::{BETWEEN_LOOKS, Stop, left_of, part, why_not};
 use crate::executor::followers::dialog::{Answer, Dialog, on_thread, result_of};
+use crate::executor::followers::links::Parts;
+use crate::executor::followers::mounts::MountPoint;
 use crate::executor::followers::processes::UnitProcess;
 use crate::executor::followers::units::Followers;
 
@@ -35,22 +36,24 @@ pub(super) struct UrgentStop<'s> {
     active: Vec<String>,
     /// systemd has reported all units inactive, and no process was found since.
     is_proven: bool,
-    /// Units that systemd was told to stop.
+    /// Units that systemd was told to stop, including the target.
     ordered: BTreeSet<String>,
     /// When systemd is told once more to end what is active.
     again_at: Instant,
     /// Processes that have got SIGTERM. Some end at once when they get it twice.
     asked: BTreeSet<UnitProcess>,
     search: Search,
-    /// Why it is unknown which units follow: none was recorded, and systemd has not answered.
-    unknown: Option<String>,
+    /// Services that a kill would not end, see [`Processes::only_stop`].
+    ///
+    /// [`Processes::only_stop`]: crate::executor::followers::processes::Processes::only_stop
+    only_stop: BTreeSet<String>,
 }
 
-/// The search in the unit files for services that are not recorded. It runs on a thread, because a
+/// The search in the unit files for units that are not recorded. It runs on a thread, because a
 /// disk may not answer.
 enum Search {
     NotBegun,
-    Runs(Receiver<Result<Vec<String>, String>>),
+    Runs(Receiver<Result<Parts, String>>),
     /// It has ended, or an answer of systemd has made it needless.
     Over,
 }
@@ -71,19 +74,18 @@ impl<'s> UrgentStop<'s> {
             again_at: kill_at,
             asked: BTreeSet::new(),
             search: Search::NotBegun,
-            unknown: None,
+            only_stop: stop.processes.only_stop(&stop.followers),
             stop,
         }
     }
 
-    /// No unit was recorded, and the question about them has failed for this reason.
-    pub(super) fn unanswered(self, why: String) -> Self {
-        Self { unknown: Some(why), ..self }
-    }
-
     /// Returns when nothing of the units is left, or at the end of the time with what is.
     pub(super) fn carry_out(mut self) -> Result<(), String> {
-        self.order(self.active.clone(), false);
+        // systemd may forget a unit that it has stopped. If none is recorded, the order therefore
+        // follows the first answer, or the search in the files.
+        if !self.active.is_empty() {
+            self.order(self.active.clone(), false);
+        }
         loop {
             if let Some(answer) = self.systemd.hear() {
                 self.learn(answer);
@@ -92,13 +94,12 @@ impl<'s> UrgentStop<'s> {
             let running = self.stop.processes.of_with_retry(&self.stop.followers);
             self.is_proven &= running.is_empty();
             if running.is_empty() && self.have_ended() {
-                return self.unknown.map_or(Ok(()), Err);
+                return Ok(());
             }
             self.end_processes(&running);
-            let is_hopeless = running.is_empty() && self.systemd.is_missing();
+            let is_hopeless = running.is_empty() && self.systemd.is_missing() && self.knows_all();
             if is_hopeless || left_of(self.end).is_zero() {
-                let left = why_not(&self.active, &running, self.systemd.problem());
-                return Err(self.unknown.filter(|_| running.is_empty()).unwrap_or(left));
+                return Err(self.why_not(&running));
             }
             if !self.is_proven {
                 let pause = if running.is_empty() { Duration::ZERO } else { BETWEEN_QUESTIONS };
@@ -110,10 +111,14 @@ impl<'s> UrgentStop<'s> {
 
     /// Takes an answer, and has systemd stop the units that are new in it.
     fn learn(&mut self, answer: Answer) {
-        self.active = answer.followers.still_active(&answer.properties);
+        (self.stop.followers, self.search) = (answer.followers, Search::Over);
+        if self.ordered.is_empty() && !self.stop.has_nothing_to_stop(&answer.properties) {
+            self.stop.add_instances();
+            self.active = self.stop.followers.units();
+            return self.order(self.active.clone(), false);
+        }
+        self.active = self.stop.followers.still_active(&answer.properties);
         self.is_proven = self.active.is_empty();
-        self.stop.followers = answer.followers;
-        (self.search, self.unknown) = (Search::Over, None);
         let is_again = Instant::now() >= self.again_at && self.systemd.is_settled();
         let is_due = |unit: &&String| is_again || !self.ordered.contains(*unit);
         let due: Vec<_> = self.active.iter().filter(is_due).cloned().collect();
@@ -129,27 +134,43 @@ impl<'s> UrgentStop<'s> {
     /// Begins the search when systemd turns out to be busy, and takes its result.
     fn search_files(&mut self) {
         match &self.search {
-            Search::NotBegun if self.systemd.is_silent() => {
+            Search::NotBegun if !self.systemd.works() => {
                 let (parts_of, target) = (self.stop.parts_of, self.stop.target.to_owned());
                 self.search = Search::Runs(on_thread(move || Ok(parts_of(&target))));
             }
             Search::Runs(search) => {
-                let Some(parts) = result_of(search) else { return };
-                self.search = Search::Over;
-                self.add_running(&parts.unwrap_or_default());
+                match result_of(search) {
+                    Some(Ok(parts)) => {
+                        self.search = Search::Over;
+                        self.add_active(&parts);
+                    }
+                    // There was no thread for it.
+                    Some(Err(_)) => self.search = Search::NotBegun,
+                    None => {}
+                }
             }
             Search::NotBegun | Search::Over => {}
         }
     }
 
-    /// Adds those of these units that have processes and are not known yet, and has them stopped.
-    fn add_running(&mut self, parts: &[String]) {
-        let running = self.stop.processes.of(&Followers::of(self.stop.target, parts));
-        let units = running.into_iter().map(|process| process.unit);
-        let new: BTreeSet<_> = units.filter(|unit| !self.stop.followers.covers(unit)).collect();
-        if !new.is_empty() {
-            self.stop.followers.add(new.iter());
-            self.active.extend(new.iter().cloned());
+    /// Adds the parts that may be active and are not known yet, and has them stopped.
+    fn add_active(&mut self, parts: &Parts) {
+        let all = Followers::of(self.stop.target, &parts.units);
+        let is_new = |unit: &String| all.covers(unit) && !self.stop.followers.covers(unit);
+        let running = self.stop.processes.of(&all).into_iter().map(|process| process.unit);
+        let mut new: BTreeSet<_> = running.filter(is_new).collect();
+        new.extend(all.units().into_iter().filter(|it| MountPoint::of(it).is_some() && is_new(it)));
+        // Only systemd knows how to end what such a unit has set up.
+        let is_lasting = |unit: &&String| {
+            is_new(unit) && !new.contains(*unit) && SET_UP.iter().any(|kind| unit.ends_with(kind))
+        };
+        let lasting: Vec<_> = parts.started.iter().filter(is_lasting).cloned().collect();
+        new.extend(lasting.iter().cloned());
+        self.only_stop.extend(lasting.iter().cloned());
+        self.stop.followers.add(new.iter());
+        self.stop.followers.add_lasting(lasting);
+        self.active.extend(new.iter().cloned());
+        if !new.is_empty() || self.ordered.is_empty() {
             self.order(new.into_iter().collect(), false);
         }
     }
@@ -157,11 +178,12 @@ impl<'s> UrgentStop<'s> {
     /// Has systemd stop units. It also `kills` them if their time is over, because it knows main
     /// processes that are not in the unit's control group.
     fn order(&mut self, units: Vec<String>, kills: bool) {
-        self.ordered.extend(units.iter().cloned());
+        self.ordered.extend(units.iter().cloned().chain([self.stop.target.to_owned()]));
         if kills {
             let has_processes = |unit: &&String| PROCESSES.iter().any(|kind| unit.ends_with(kind));
+            let units = units.iter().filter(|unit| !self.only_stop.contains(*unit));
             // A unit that has just ended cannot be killed.
-            let running: Vec<_> = units.iter().filter(has_processes).cloned().collect();
+            let running: Vec<_> = units.filter(has_processes).cloned().collect();
             self.systemd.kill(&running);
         }
         let words = ["--no-block".to_owned(), self.stop.target.to_owned()];
@@ -174,19 +196,33 @@ impl<'s> UrgentStop<'s> {
             return self.systemd.is_settled();
         }
         let followers = &self.stop.followers;
-        // A slow disk must not fail a demote that has ended all recorded units.
-        let has_searched = matches!(self.search, Search::Over) || Instant::now() >= self.kill_at;
         self.systemd.is_silent()
-            && has_searched
+            && self.knows_all()
             && self.systemd.has_orders()
             && followers.can_end_without_systemd()
             && self.stop.mounts.end(followers, part(self.end, 2))
     }
 
+    /// Returns whether systemd or the files have told which units follow the boss.
+    fn knows_all(&self) -> bool {
+        matches!(self.search, Search::Over)
+    }
+
+    fn why_not(&self, running: &[UnitProcess]) -> String {
+        let problem = self.systemd.problem();
+        if !running.is_empty() || self.knows_all() && !self.active.is_empty() {
+            return why_not(&self.active, running, problem);
+        }
+        let problem = problem.map(|why| format!(" ({why})")).unwrap_or_default();
+        let target = self.stop.target;
+        format!("the state of the units is unknown{problem}: see `systemctl status {target}`")
+    }
+
     /// Ends processes, in order while there is time.
     fn end_processes(&mut self, running: &[UnitProcess]) {
+        let running = running.iter().filter(|process| !self.only_stop.contains(&process.unit));
         if Instant::now() >= self.kill_at {
-            running.iter().for_each(UnitProcess::kill);
+            running.for_each(UnitProcess::kill);
             return;
         }
         let (works, followers) = (self.systemd.works(), &self.stop.followers);
@@ -210,5 +246,7 @@ const BETWEEN_KILLS: Duration = Duration::from_millis(50);
 /// A killed process ends within one or two milliseconds. One that hangs in the kernel does not end
 /// at all.
 const KILLING: Duration = Duration::from_millis(20);
+/// Units of these types can be active without a process or a mount.
+const SET_UP: [&str; 2] = [".service", ".swap"];
 /// Units of other types have no processes, and systemctl refuses to kill them.
 const PROCESSES: [&str; 6] = [".service", ".scope", ".socket", ".mount", ".swap", ".slice"];

@@ -106,16 +106,59 @@ fn an_urgent_demote_does_not_ask_about_units_if_none_can_follow() {
     assert!(bench.lines("shown").is_empty(), "systemd may be busy");
 }
 
+fn parts(units: &[&str], started: &[&str]) -> Parts {
+    let owned = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect();
+    Parts { units: owned(units), started: owned(started) }
+}
+
+#[test]
+fn a_demote_with_a_busy_systemd_fails_if_the_files_leave_a_doubt() {
+    let hangs: fn(&str) -> Parts = |_| loop {
+        std::thread::park();
+    };
+    for (parts_of, wanted) in [
+        (hangs, "the state of the units is unknown"),
+        (|_| parts(&["nfs.service"], &["nfs.service"]), "nfs.service"),
+        (|_| parts(&["sda9.swap"], &["sda9.swap"]), "sda9.swap"),
+        (|_| parts(&["boss\\x2dtest-none.mount"], &[]), "none.mount"),
+    ] {
+        let bench = Bench { parts_of, ..Bench::new("") };
+        // Nothing is mounted at this place, so it cannot be unmounted either.
+        bench.write("mounts", "30 24 0:30 / /boss-test/none rw - tmpfs none rw");
+        bench.keep_busy();
+        let why = bench.stop(&["a.service"], true, Duration::from_secs(1)).expect_err(wanted);
+        assert!(why.contains(wanted), "{why}");
+    }
+    // Neither a part that was not started nor a unit that is no part stands in the way.
+    let bench = Bench { parts_of: |_| parts(&["nfs.service"], &["b.service"]), ..Bench::new("") };
+    bench.keep_busy();
+    assert_eq!(bench.stop(&[], true, SECONDS), Ok(()));
+}
+
+#[test]
+fn the_stop_command_of_a_service_without_other_processes_is_not_killed() {
+    let bench = Bench::new("");
+    bench.write("compose.service", "deactivating");
+    bench.write("kill", "echo failed >\"$at/compose.service\"");
+    let mut down = stop_command_of(&bench.path().join("proc"), "compose.service");
+    let recorded = ["compose.service", "compose.service.lasts"];
+    let why = bench.stop(&recorded, true, Duration::from_secs(1)).expect_err("it has not ended");
+    assert!(why.contains("compose.service"), "{why}");
+    assert!(down.try_wait().expect("our child").is_none(), "the containers would run for ever");
+    // A service with a daemon ends with it.
+    let mut daemon = bench.process_of("compose.service");
+    assert_eq!(bench.stop(&recorded, true, SECONDS), Ok(()));
+    daemon.wait().and_then(|_| down.wait()).expect("they were killed");
+}
+
 #[test]
 fn a_service_that_is_not_recorded_ends_by_its_unit_file_if_systemd_is_busy() {
     for recorded in [&[][..], &["kept.service"][..]] {
-        let bench = Bench { parts_of: |_| vec!["late.service".to_owned()], ..Bench::new("") };
+        let bench = Bench { parts_of: |_| parts(&["late.service"], &[]), ..Bench::new("") };
         let (mut late, mut other) =
             (bench.process_of("late.service"), bench.process_of("b.service"));
-        bench.write("stop", "exec sleep 9");
-        bench.write("busy", "exec sleep 9");
-        let ended = bench.stop(recorded, true, SECONDS);
-        assert_eq!(ended.is_ok(), !recorded.is_empty(), "files prove nothing: {ended:?}");
+        bench.keep_busy();
+        assert_eq!(bench.stop(recorded, true, SECONDS), Ok(()), "{recorded:?}");
         assert!(late.try_wait().expect("our child").is_some(), "{recorded:?}: it runs on");
         assert!(other.try_wait().expect("our child").is_none(), "it does not follow the boss");
         other.kill().and_then(|()| other.wait()).expect("our child");
