@@ -22,7 +22,7 @@ mod turn;
 
 pub use machine::{Machine, Output};
 pub use memory::Memory;
-pub use obstacle::{debian_13, obstacle};
+pub use obstacle::{debian_13, obstacle, tree};
 pub use packages::Packages;
 pub use site::{NAMES, Site};
 pub use tree::Tree;

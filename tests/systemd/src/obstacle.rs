@@ -32,7 +32,7 @@ pub fn obstacle() -> Result<(Tree, Packages), String> {
 
 /// Returns the tree. If it must be created, creates that of Debian 13 at the same time: there is no
 /// test yet that this would disturb.
-fn tree() -> Result<Tree, String> {
+pub fn tree() -> Result<Tree, String> {
     let trees = trees();
     if Tree::exists(&trees) {
         return Tree::ready(&trees);
