@@ -37,6 +37,7 @@ fn record(record: Record) -> Record {
         voted_for: record.voted_for.map(Name::other),
         promise: record.promise.map(holder),
         document: record.document.mirrored(),
+        is_rejected: [record.is_rejected[1], record.is_rejected[0]],
         ..record
     }
 }

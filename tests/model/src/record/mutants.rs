@@ -29,6 +29,9 @@ pub(super) enum Mutant {
     N9BeginsAlone,
     /// A copy of the record at another address is the record.
     N9CountsCopy,
+    N9TrustsAnySignature,
+    /// A record with a rejected signature counts as one without a vote and without a promise.
+    N9TakesRejectedForEmpty,
     S1VotesAtOnce,
     /// A candidate publishes before it is elected.
     E1PublishesEarly,
@@ -57,6 +60,8 @@ pub(super) const CAUGHT: &[(Mutant, &str)] = &[
     (Mutant::N9CountsAnyLife, "record: replaced by a backup"),
     (Mutant::N9BeginsAlone, "record: deleted"),
     (Mutant::N9CountsCopy, "record: members change"),
+    (Mutant::N9TrustsAnySignature, "record: forged"),
+    (Mutant::N9TakesRejectedForEmpty, "record: a signature ends"),
     (Mutant::S1VotesAtOnce, "record: restarts"),
     (Mutant::E1PublishesEarly, "record: three elections"),
     (Mutant::StoreIgnoresConditions, "record: elections"),

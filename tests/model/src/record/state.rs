@@ -284,6 +284,16 @@ pub(super) struct Record {
     pub(super) voted_for: Option<Name>,
     pub(super) promise: Option<Holder>,
     pub(super) document: Document,
+    /// Which servers reject its signature. They see that something is there, and nothing of it.
+    pub(super) is_rejected: [bool; 2],
+}
+
+impl Record {
+    /// Returns a record without a vote and without a promise.
+    pub(super) fn new(life: Life, document: Document) -> Self {
+        let (term, is_rejected) = (document.term(), [false; 2]);
+        Self { life, term, voted_for: None, promise: None, document, is_rejected }
+    }
 }
 
 /// To which server a promise is, and whether that had lost its state directory before.
@@ -305,6 +315,10 @@ pub(super) struct Budget {
     pub(super) restores: u8,
     /// The store loses a write that it has acknowledged. Only a broken store does.
     pub(super) losses: u8,
+    /// A stranger with access to the store writes a record.
+    pub(super) forgeries: u8,
+    /// A server stops trusting the certificate that has signed the record.
+    pub(super) distrusts: u8,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
@@ -340,8 +354,13 @@ impl State {
         }
     }
 
-    /// Returns the record at the address that this server has for it.
+    /// Returns the record as this server reads it: none if it rejects the signature.
     pub(super) fn record(&self, server: Name) -> Option<&Record> {
+        self.stored(server).filter(|record| !record.is_rejected[server as usize])
+    }
+
+    /// Returns what is stored at the address that this server has for the record.
+    pub(super) fn stored(&self, server: Name) -> Option<&Record> {
         self.records[usize::from(self[server].document.place)].as_ref()
     }
 }

@@ -47,6 +47,10 @@ pub(super) enum Action {
     ChangesAddress(Name),
 
     RecordIsDeleted,
+    RecordIsForged {
+        without: Name,
+    },
+    RejectsSignature(Name),
     BackupIsExchanged,
     WriteIsLost(Name, usize),
 }
@@ -93,6 +97,8 @@ impl World {
                 Action::GivesVote(name),
                 Action::RemovesOther(name),
                 Action::ChangesAddress(name),
+                Action::RecordIsForged { without: name },
+                Action::RejectsSignature(name),
             ]);
         }
         actions
@@ -138,6 +144,8 @@ impl World {
             Action::RemovesOther(name) => Self::removes_other(state, name),
             Action::ChangesAddress(name) => self.changes_address(state, name),
             Action::RecordIsDeleted => self.record_is_deleted(state),
+            Action::RecordIsForged { without } => self.record_is_forged(state, without),
+            Action::RejectsSignature(name) => self.rejects_signature(state, name),
             Action::BackupIsExchanged => self.backup_is_exchanged(state),
             Action::WriteIsLost(name, slot) => Self::write_is_lost(state, name, slot),
         }

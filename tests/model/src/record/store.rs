@@ -104,7 +104,7 @@ impl World {
     }
 
     fn sends(&self, state: &mut State, name: Name, purpose: Purpose, life: Life) -> Option<()> {
-        let creates = state.record(name).is_none();
+        let creates = state.stored(name).is_none();
         let me = &mut state[name];
         let is_vote = purpose == Purpose::Vote;
         let request = Request {
@@ -212,6 +212,32 @@ impl World {
         Some(())
     }
 
+    /// A stranger takes the promise out of the record, and puts a later state without one of the
+    /// servers into it. It has no key for a valid signature.
+    pub(super) fn record_is_forged(&self, state: &mut State, without: Name) -> Option<()> {
+        let record = state.records[0].filter(|_| state.left.forgeries > 0)?;
+        state.left.forgeries -= 1;
+        let document = record.document.without(without).next()?;
+        let is_rejected = [!self.breaks(Mutant::N9TrustsAnySignature); 2];
+        state.records[0] = Some(Record { promise: None, document, is_rejected, ..record });
+        self.has_changed(state, 0);
+        Some(())
+    }
+
+    /// The certificate that has signed the record ends, or its authority is replaced. The servers do
+    /// not notice that at the same time.
+    pub(super) fn rejects_signature(&self, state: &mut State, name: Name) -> Option<()> {
+        only_if(state.left.distrusts > 0 && state.record(name).is_some())?;
+        state.left.distrusts -= 1;
+        let record = state.records[0].as_mut()?;
+        if self.breaks(Mutant::N9TakesRejectedForEmpty) {
+            *record = Record::new(record.life, record.document);
+        } else {
+            record.is_rejected[name as usize] = true;
+        }
+        Some(())
+    }
+
     /// The store shows the record of a backup, and later the present one again.
     pub(super) fn backup_is_exchanged(&self, state: &mut State) -> Option<()> {
         only_if(state.left.restores > 0 && state.backup != state.records[0])?;
@@ -235,8 +261,7 @@ impl World {
 fn written(request: &Request, before: Option<Record>) -> Option<Record> {
     let Request { term, document, life, .. } = *request;
     if request.purpose == Purpose::Begin {
-        let term = document.term();
-        return Some(Record { life, term, voted_for: None, promise: None, document });
+        return Some(Record::new(life, document));
     }
     let before = before?;
     let voted_for = before.voted_for.filter(|_| before.term == term);
@@ -245,6 +270,8 @@ fn written(request: &Request, before: Option<Record>) -> Option<Record> {
         term,
         voted_for,
         document: if is_newer { document } else { before.document },
+        // Each write is signed anew.
+        is_rejected: [false; 2],
         ..before
     };
     Some(match request.purpose {

@@ -39,8 +39,17 @@ pub(super) enum Start {
     SecondLife,
 }
 
-const NO_FAULTS: Budget =
-    Budget { crashes: 0, wipes: 0, lives: 0, orders: 0, deletions: 0, restores: 0, losses: 0 };
+const NO_FAULTS: Budget = Budget {
+    crashes: 0,
+    wipes: 0,
+    lives: 0,
+    orders: 0,
+    deletions: 0,
+    restores: 0,
+    losses: 0,
+    forgeries: 0,
+    distrusts: 0,
+};
 
 const ELECTIONS: World = World {
     name: "record: elections",
@@ -100,6 +109,16 @@ const ALL: &[World] = &[
         ..ELECTIONS
     },
     World {
+        name: "record: forged",
+        budget: Budget { forgeries: 1, lives: 1, ..NO_FAULTS },
+        ..ELECTIONS
+    },
+    World {
+        name: "record: a signature ends",
+        budget: Budget { distrusts: 2, lives: 1, ..NO_FAULTS },
+        ..ELECTIONS
+    },
+    World {
         name: "record: replaced by a backup",
         start: Start::SecondLife,
         budget: Budget { restores: 2, lives: 1, ..NO_FAULTS },
@@ -148,21 +167,28 @@ impl World {
         let mut state = match self.start {
             Start::Founded => {
                 let document = founded(1);
-                State::new(in_first_term(document), Some(record(1, document)), self.budget)
+                State::new(in_first_term(document), Some(Record::new(1, document)), self.budget)
             }
             Start::New => State::new(Server::NEW, None, self.budget),
             Start::Reinstalled(term) => {
                 let document = Document { cluster: 1, ..founded(term) };
                 let document = Name::ALL.into_iter().fold(document, Document::without);
-                State::new(in_first_term(Document::UNBORN), Some(record(1, document)), self.budget)
+                State::new(
+                    in_first_term(Document::UNBORN),
+                    Some(Record::new(1, document)),
+                    self.budget,
+                )
             }
             Start::SecondLife => {
                 let before = founded(1);
                 let next = before.next().expect("the second version of a term");
                 let document = Document { tie: Tie::Voter(2), ..next };
-                let mut state =
-                    State::new(in_first_term(document), Some(record(2, document)), self.budget);
-                state.backup = Some(record(1, before));
+                let mut state = State::new(
+                    in_first_term(document),
+                    Some(Record::new(2, document)),
+                    self.budget,
+                );
+                state.backup = Some(Record::new(1, before));
                 state
             }
         };
@@ -189,10 +215,6 @@ fn founded(term: u8) -> Document {
 
 fn in_first_term(document: Document) -> Server {
     Server { term: 1, document, ..Server::NEW }
-}
-
-fn record(life: Life, document: Document) -> Record {
-    Record { life, term: document.term(), voted_for: None, promise: None, document }
 }
 
 /// Returns the second copy of the request that has created the first record.
