@@ -9,7 +9,7 @@ use election::NodeId;
 use super::Sources;
 use super::file::{Documents, Table};
 use super::paths::check_path;
-use super::places::Places;
+use super::places::DefaultDirectories;
 use super::problems::Problems;
 use super::server::check_tls;
 use super::values::parse_name;
@@ -37,7 +37,7 @@ impl NodeBasics {
         let table = documents.section("node");
         let name = table.string("name", parse_name, &mut problems);
         let name = NodeId::new(name.map_or(host_name, |given| given.value));
-        let places = Places::of(&sources.directory);
+        let places = DefaultDirectories::of(&sources.directory);
         let mut path =
             |key, usual: &str| check_path(&table, key, usual, &sources.directory, &mut problems);
         let state_directory = path("state-directory", &places.state);

@@ -7,7 +7,7 @@ use election::Span;
 use super::check::parse_span_within;
 use super::file::Table;
 use super::paths::{check_path, command_line};
-use super::places::Places;
+use super::places::DefaultDirectories;
 use super::problems::{Located, Location, Problems};
 use super::values::Mistake;
 use super::{HooksConfig, OnFenceFailure, RunnerSetting};
@@ -28,7 +28,7 @@ pub(super) fn check_hooks(
         ("direct", RunnerSetting::Direct),
     ];
     let runner = table.choice("runner", &runners, problems);
-    let usual = format!("{}/hooks.d", Places::of(directory).files);
+    let usual = format!("{}/hooks.d", DefaultDirectories::of(directory).files);
     Some(HooksConfig {
         directory: check_path(table, "directory", &usual, directory, problems),
         timeout: timeout.map_or(DEFAULT_HOOK_TIMEOUT, |given| given.value),

@@ -6,14 +6,14 @@
 use std::path::{Path, PathBuf};
 
 /// The default directories of one bossd.
-pub(super) struct Places {
+pub(super) struct DefaultDirectories {
     /// Holds the directories of the hooks and the certificates.
     pub(super) files: String,
     pub(super) state: String,
     pub(super) run: String,
 }
 
-impl Places {
+impl DefaultDirectories {
     /// Returns those of the bossd whose cluster.toml is in `directory`.
     pub(super) fn of(directory: &Path) -> Self {
         let instance = directory.to_str().and_then(|path| path.strip_prefix(FILES));
@@ -57,7 +57,8 @@ mod tests {
     #[test]
     fn only_the_directory_of_an_instance_changes_the_places() {
         let places = |directory: &str| {
-            let Places { files, state, run } = Places::of(Path::new(directory));
+            let DefaultDirectories { files, state, run } =
+                DefaultDirectories::of(Path::new(directory));
             format!("{files} {state} {run}")
         };
         assert_eq!(places("/etc/boss@web"), "/etc/boss@web /var/lib/boss@web /run/boss@web");

@@ -12,7 +12,7 @@ use super::credentials;
 use super::error::quoted;
 use super::file::Table;
 use super::paths::{check_path, parse_path};
-use super::places::Places;
+use super::places::DefaultDirectories;
 use super::problems::{Located, Location, Problems};
 use super::values::{Mistake, parse_account, parse_address, parse_name};
 use super::{Attach, Config, ControlConfig, LogConfig, NodeConfig, Sources, TlsConfig};
@@ -39,7 +39,7 @@ pub(super) fn check_node(
     let given = table.string("name", parse_name, problems);
     let listen = table.string("listen", parse_address, problems);
     let user = table.string("user", parse_account, problems);
-    let places = Places::of(directory);
+    let places = DefaultDirectories::of(directory);
     let state_directory = check_path(table, "state-directory", &places.state, directory, problems);
     let run_directory = check_path(table, "run-directory", &places.run, directory, problems);
     let realtime = table.choice("realtime", &[("auto", true), ("off", false)], problems);
@@ -115,8 +115,10 @@ pub(super) fn check_control(
     directory: &Path,
     problems: &mut Problems<'_>,
 ) -> ControlConfig {
-    let run_directory =
-        node.map_or_else(|| Places::of(directory).run.into(), |node| node.run_directory.clone());
+    let run_directory = node.map_or_else(
+        || DefaultDirectories::of(directory).run.into(),
+        |node| node.run_directory.clone(),
+    );
     let default = run_directory.join(CONTROL_SOCKET);
     let socket = table
         .string("socket", |text| parse_path(text, directory), problems)
@@ -139,7 +141,7 @@ pub(super) fn check_tls(
     problems: &mut Problems<'_>,
 ) -> TlsConfig {
     let authority = table.string("authority", |text| parse_path(text, directory), problems);
-    let places = Places::of(directory);
+    let places = DefaultDirectories::of(directory);
     let mut file = |key: &str, name: &str| {
         let usual = format!("{}/tls/{name}", places.files);
         credentials::or_file(check_path(table, key, &usual, directory, problems), &usual)

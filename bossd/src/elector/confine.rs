@@ -26,7 +26,7 @@ use crate::sys;
 
 /// What a sandboxed elector can reach.
 #[derive(Debug, Clone, Copy)]
-pub struct Reach<'p> {
+pub struct Reachable<'p> {
     /// The elector reads and writes the files in this directory.
     pub state: &'p Path,
     /// The elector will listen on a port that is reserved for root.
@@ -41,7 +41,7 @@ pub struct Reach<'p> {
 
 /// Sandboxes this thread and all threads that it starts. Returns the restrictions that this kernel
 /// does not support.
-pub fn lock_in(reach: &Reach<'_>) -> Vec<String> {
+pub fn lock_in(reach: &Reachable<'_>) -> Vec<String> {
     let ports = if reach.root_port { sys::PORTS } else { 0 };
     let no_waits = if reach.realtime { sys::NO_WAITS } else { 0 };
     // The files of an elector that runs as root may be in the home directory of a user.
@@ -76,7 +76,7 @@ pub(super) fn tell(missing: Option<&[String]>) {
 
 /// Forbids files outside the reach, TCP except the connections that are needed, and signals to other
 /// processes.
-fn lock_files(reach: &Reach<'_>) -> Result<(), String> {
+fn lock_files(reach: &Reachable<'_>) -> Result<(), String> {
     let own = AccessFs::ReadFile
         | AccessFs::ReadDir
         | AccessFs::WriteFile

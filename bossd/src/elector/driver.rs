@@ -30,7 +30,7 @@ use super::keepers::known_boss::KnownBoss;
 use super::keepers::lost_state::LostState;
 use super::keepers::new_incarnation::farewell;
 use super::keepers::presence::ToldPresence;
-use super::keepers::renewal::Renewal;
+use super::keepers::renewal::RenewalKeeper;
 use super::keepers::roster::KnownNodes;
 use super::keepers::sleep::GoingToSleep;
 use super::look_ups::LookUps;
@@ -129,7 +129,7 @@ pub struct Driver {
     pub(super) going_to_sleep: GoingToSleep,
     pub(super) told_presence: ToldPresence,
     pub(super) discovery: Discovery,
-    pub(super) renewal: Renewal,
+    pub(super) renewal: RenewalKeeper,
     pub(super) authorities: Authorities,
     pub(super) unborn: bool,
     pub(super) lost_state: Option<LostState>,
@@ -220,7 +220,7 @@ impl Driver {
             going_to_sleep: GoingToSleep::default(),
             told_presence: ToldPresence::default(),
             discovery,
-            renewal: Renewal::new(clock::now(), super::seed()),
+            renewal: RenewalKeeper::new(clock::now(), super::seed()),
             authorities: Authorities::default(),
             unborn,
             lost_state,

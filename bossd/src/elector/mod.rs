@@ -48,8 +48,8 @@ use crate::ipc::{self, Part, StartUp, ToElector, ToExecutor};
 use crate::state::directory::{Expect, Owner, StateDir, Storage};
 use crate::{clock, journal, logging, parent, sys, systemd};
 use acting::Acting;
-use confine::Reach;
-use control::{Access, COMMANDS_WAITING, Channels, Limits};
+use confine::Reachable;
+use control::{Access, COMMANDS_WAITING, Channels, ControlLimits};
 use discovery::Discovery;
 use driver::{Driver, Inputs};
 use joining::Joining;
@@ -181,11 +181,11 @@ async fn start_up(
     let own_addresses = ListenAddresses::of(&config, start.settings_copy.as_deref());
     let marker = MarkerFile::new(&config.node.record_directory()).open();
     let http = config.http.as_ref().map(http::Port::open);
-    let observers = observers::relay::Port::open(&config.node);
+    let observers = observers::relay::RelayPort::open(&config.node);
     // The sandbox covers only this thread and those that it starts, so it must come before the
     // first thread.
     let missing = (!start.cleans_up).then(|| {
-        confine::lock_in(&Reach {
+        confine::lock_in(&Reachable {
             state: &config.node.state_directory,
             root_port: own_addresses.ports().any(|port| (1..FIRST_FREE_PORT).contains(&port)),
             realtime: config.node.realtime && !systemd::is_unit(),
@@ -227,7 +227,7 @@ struct Connections {
     services: Services,
     control: UnixListener,
     http: Option<http::Port>,
-    observers: Option<observers::relay::Port>,
+    observers: Option<observers::relay::RelayPort>,
     access: (watch::Sender<Access>, AbortHandle),
     marker: OpenMarker,
 }
@@ -308,13 +308,13 @@ fn assemble(
     peers.allow_joining(Joining::new(tokens.clone(), commands.clone(), pictures.clone()));
     let channels = Channels { commands, reloads, look_ups: look_ups.clone(), tokens, tasks };
     let (reports, reporter) = reports(pictures.clone(), to_executor.clone());
-    let (rights, limits) = (access.0.subscribe(), Limits::default());
+    let (rights, limits) = (access.0.subscribe(), ControlLimits::default());
     control::spawn(control, rights, limits, pictures.clone(), channels, reporter.run())
         .map_err(system("serving the control socket"))?;
     let (acting, tls) = (Arc::<Acting>::default(), watch::Sender::new(start.tls.clone()));
     if let Some(port) = http {
         let (acting, tls) = (acting.clone(), tls.subscribe());
-        let sources = http::Sources { pictures, acting, tls, tasks: tasks_now };
+        let sources = http::SiteSources { pictures, acting, tls, tasks: tasks_now };
         background.set_trouble(Part::Http, port.serve(sources).err());
     }
     let own = observers::Own {

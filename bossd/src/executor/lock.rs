@@ -40,11 +40,11 @@ pub(super) fn take(run_directory: &Path) -> Result<Flock<File>, ExecutorError> {
         {
             return Ok(lock);
         }
-        match Holder::of(&path) {
-            Holder::Daemon => break,
+        match LockHolder::of(&path) {
+            LockHolder::Daemon => break,
             // For example a process in another container, or not a bossd.
-            Holder::Unknown if tries > TRIES => break,
-            Holder::Dead | Holder::CleanUp | Holder::Unknown => {}
+            LockHolder::Unknown if tries > TRIES => break,
+            LockHolder::Dead | LockHolder::CleanUp | LockHolder::Unknown => {}
         }
         thread::sleep(if tries < TRIES { BETWEEN_TRIES } else { BETWEEN_LATER_TRIES });
     }
@@ -54,7 +54,7 @@ pub(super) fn take(run_directory: &Path) -> Result<Flock<File>, ExecutorError> {
 /// Returns whether a running process has this run directory, as far as the lock file tells. Takes no
 /// lock.
 pub(super) fn is_held(run_directory: &Path) -> bool {
-    matches!(Holder::of(&run_directory.join("lock")), Holder::Daemon | Holder::CleanUp)
+    matches!(LockHolder::of(&run_directory.join("lock")), LockHolder::Daemon | LockHolder::CleanUp)
 }
 
 /// Returns `None` if the holder may still live, or is just dying. A second lock file lets only one
@@ -75,7 +75,9 @@ fn try_to_take(
                 let _ = lock.set_len(0).and_then(|()| lock.write_all(holder.as_bytes()));
                 return Ok(Some(lock));
             }
-            Err((_, Errno::EWOULDBLOCK)) if from_dead && Holder::of(path) == Holder::Dead => {
+            Err((_, Errno::EWOULDBLOCK))
+                if from_dead && LockHolder::of(path) == LockHolder::Dead =>
+            {
                 warn!(
                     message_id = journal::HELD_WHEN_DEAD,
                     "{}: the previous bossd is dead, but the kernel still holds its lock: \
@@ -108,7 +110,7 @@ fn own_numbers() -> String {
 
 /// The process that holds the lock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Holder {
+enum LockHolder {
     /// A running bossd.
     Daemon,
     /// A process that demotes what another one left active.
@@ -119,7 +121,7 @@ enum Holder {
     Unknown,
 }
 
-impl Holder {
+impl LockHolder {
     fn of(lock: &Path) -> Self {
         let text = fs::read_to_string(lock).unwrap_or_default();
         let mut lines = text.lines();
@@ -211,7 +213,7 @@ mod tests {
         let mut clean_up = clean_up.stdin(std::process::Stdio::piped()).spawn().expect("a shell");
         let held = held(&path, &format!("{}\n", clean_up.id()));
         // Between fork and exec, the child still has the arguments of this process.
-        while Holder::of(&path) != Holder::CleanUp {
+        while LockHolder::of(&path) != LockHolder::CleanUp {
             thread::yield_now();
         }
         let directory = home.path().to_owned();

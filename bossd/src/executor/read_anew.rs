@@ -36,7 +36,7 @@ pub(super) struct PresentFiles {
 }
 
 /// Which files a reload reads.
-pub(super) enum Scope {
+pub(super) enum ReloadScope {
     /// The configuration at this path, and the certificates.
     Everything(PathBuf),
     /// Only the certificates, because they were renewed. An operator may be editing the configuration.
@@ -47,14 +47,17 @@ pub(super) enum Scope {
 }
 
 /// Reads the files. Returns every problem that it finds, worded as by `bossd --check`.
-pub(super) fn read_anew(scope: Scope, before: &PresentFiles) -> Result<NewFiles, Vec<String>> {
-    let only_certificates = matches!(scope, Scope::Certificates { .. });
+pub(super) fn read_anew(
+    scope: ReloadScope,
+    before: &PresentFiles,
+) -> Result<NewFiles, Vec<String>> {
+    let only_certificates = matches!(scope, ReloadScope::Certificates { .. });
     let sources = match scope {
-        Scope::Everything(path) => {
+        ReloadScope::Everything(path) => {
             let sources = config::read(&path).map_err(|error| problems_of(&error))?;
             with_own_address(sources, &before.host_name)
         }
-        Scope::Certificates { sources } => sources,
+        ReloadScope::Certificates { sources } => sources,
     };
     let shadow = before.config.node.shadow;
     let new = config::parse_to_act(&sources, &before.host_name, shadow || sys::may_reboot())

@@ -16,7 +16,7 @@ const AGAIN: Span = Span::from_secs(60);
 pub(super) struct CopyProblem(pub(super) Option<String>);
 
 /// An attempt that has ended.
-struct Attempt {
+struct CopyAttempt {
     certificate: PathBuf,
     text: String,
     /// Why the text could not be written.
@@ -24,7 +24,7 @@ struct Attempt {
 }
 
 pub(super) struct CopyKeeper {
-    work: PeriodicCheck<Attempt>,
+    work: PeriodicCheck<CopyAttempt>,
     /// What the file has to contain, until it does.
     wanted: Option<String>,
     /// The certificate beside which the file is, and its text.
@@ -50,7 +50,7 @@ impl CopyKeeper {
     /// has.
     pub(super) fn look(&mut self, now: Moment, certificate: &Path) -> Option<CopyProblem> {
         let ended = self.work.seen();
-        if let Some(Attempt { certificate, text, problem: None }) = &ended {
+        if let Some(CopyAttempt { certificate, text, problem: None }) = &ended {
             self.wanted.take_if(|wanted| *wanted == *text);
             self.written = Some((certificate.clone(), text.clone()));
         }
@@ -73,7 +73,7 @@ impl CopyKeeper {
                         path(&certificate).display()
                     )
                 });
-                Some(Attempt { certificate, text, problem })
+                Some(CopyAttempt { certificate, text, problem })
             });
         }
         let why = ended?.problem;

@@ -21,14 +21,14 @@ use crate::journal;
 pub(super) struct LogEvent {
     metadata: &'static Metadata<'static>,
     /// One value for each field of the event.
-    values: Vec<Option<Text>>,
+    values: Vec<Option<FieldValue>>,
     at: SystemTime,
     since: Instant,
 }
 
 /// The value of a field. The layers distinguish only these two forms.
 #[derive(Debug)]
-enum Text {
+enum FieldValue {
     /// Shown in quotes on standard error.
     Quoted(String),
     Plain(DisplayValue<String>, usize),
@@ -48,11 +48,11 @@ impl LogEvent {
         let (what, were) = if lines == 1 { ("line", "was") } else { ("lines", "were") };
         let why = "their reader was blocked";
         let text = format!("{lines} {what} of the log {were} lost here: {why}");
-        let kind = Text::Quoted(journal::LINES_LOST.to_owned());
-        Self::new(&LOSS_METADATA, vec![Some(Text::plain(text)), Some(kind)])
+        let kind = FieldValue::Quoted(journal::LINES_LOST.to_owned());
+        Self::new(&LOSS_METADATA, vec![Some(FieldValue::plain(text)), Some(kind)])
     }
 
-    fn new(metadata: &'static Metadata<'static>, values: Vec<Option<Text>>) -> Self {
+    fn new(metadata: &'static Metadata<'static>, values: Vec<Option<FieldValue>>) -> Self {
         Self { metadata, values, at: SystemTime::now(), since: Instant::now() }
     }
 
@@ -60,15 +60,15 @@ impl LogEvent {
     pub(super) fn hook(&self) -> Option<&str> {
         let field = self.metadata.fields().field("boss_hook")?;
         match self.values.get(field.index())? {
-            Some(Text::Quoted(hook)) if self.metadata.target() == HOOK_OUTPUT => Some(hook),
+            Some(FieldValue::Quoted(hook)) if self.metadata.target() == HOOK_OUTPUT => Some(hook),
             _ => None,
         }
     }
 
     /// The approximate memory size.
     pub(super) fn bytes(&self) -> usize {
-        let texts = self.values.iter().flatten().map(Text::bytes).sum::<usize>();
-        size_of::<Self>() + size_of::<Option<Text>>() * self.values.len() + texts
+        let texts = self.values.iter().flatten().map(FieldValue::bytes).sum::<usize>();
+        size_of::<Self>() + size_of::<Option<FieldValue>>() * self.values.len() + texts
     }
 
     /// Writes the event to `to`. If the layer shows no time, a line that waited long gets a note
@@ -80,10 +80,11 @@ impl LogEvent {
             && !shows_time
             && waited >= LONG
         {
-            *text = Text::plain(format!("{text} (logged {:.1} s earlier)", waited.as_secs_f64()));
+            *text =
+                FieldValue::plain(format!("{text} (logged {:.1} s earlier)", waited.as_secs_f64()));
         }
         let values: Vec<_> =
-            self.values.iter().map(|text| text.as_ref().map(Text::value)).collect();
+            self.values.iter().map(|text| text.as_ref().map(FieldValue::value)).collect();
         let values = self.metadata.fields().value_set_all(&values);
         AT.set(Some(self.at));
         to.event(&Event::new(self.metadata, &values));
@@ -91,7 +92,7 @@ impl LogEvent {
     }
 }
 
-impl Text {
+impl FieldValue {
     fn plain(text: String) -> Self {
         let bytes = text.capacity();
         Self::Plain(display(text), bytes)
@@ -112,7 +113,7 @@ impl Text {
     }
 }
 
-impl fmt::Display for Text {
+impl fmt::Display for FieldValue {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Quoted(text) => f.write_str(text),
@@ -122,10 +123,10 @@ impl fmt::Display for Text {
 }
 
 /// Records the values of an event.
-struct ValueRecorder<'a>(&'a mut Vec<Option<Text>>);
+struct ValueRecorder<'a>(&'a mut Vec<Option<FieldValue>>);
 
 impl ValueRecorder<'_> {
-    fn put(&mut self, field: &Field, text: Text) {
+    fn put(&mut self, field: &Field, text: FieldValue) {
         if let Some(value) = self.0.get_mut(field.index()) {
             *value = Some(text);
         }
@@ -134,11 +135,11 @@ impl ValueRecorder<'_> {
 
 impl Visit for ValueRecorder<'_> {
     fn record_str(&mut self, field: &Field, value: &str) {
-        self.put(field, Text::Quoted(value.to_owned()));
+        self.put(field, FieldValue::Quoted(value.to_owned()));
     }
 
     fn record_debug(&mut self, field: &Field, value: &dyn fmt::Debug) {
-        self.put(field, Text::plain(format!("{value:?}")));
+        self.put(field, FieldValue::plain(format!("{value:?}")));
     }
 }
 

@@ -32,7 +32,7 @@ fn inside_with<T: Send + 'static>(
 ) -> Option<T> {
     let state = state.to_owned();
     let tried = thread::spawn(move || {
-        let missing = lock_in(&Reach { state: &state, root_port: false, realtime: false, tcp });
+        let missing = lock_in(&Reachable { state: &state, root_port: false, realtime: false, tcp });
         if missing.is_empty() { Ok(what()) } else { Err(missing) }
     });
     match tried.join().expect("nothing is killed for what it tries") {
@@ -178,7 +178,8 @@ fn a_kernel_without_full_sandbox_support_is_reported_and_stops_nothing() {
     let tried = thread::spawn(move || {
         // After the seccomp filter, landlock is not available.
         calls::lock(false)?;
-        let missing = lock_in(&Reach { state: &at, root_port: false, realtime: false, tcp: false });
+        let missing =
+            lock_in(&Reachable { state: &at, root_port: false, realtime: false, tcp: false });
         Ok::<_, String>((missing, File::create(at.join("file")).is_ok()))
     });
     let (missing, goes_on) = match tried.join().expect("it goes on") {
@@ -210,7 +211,7 @@ fn an_elector_of_root_can_use_a_state_directory_in_the_home_of_a_user() {
         return;
     }
     let tried = thread::spawn(move || {
-        lock_in(&Reach { state: &state, root_port: false, realtime: false, tcp: false });
+        lock_in(&Reachable { state: &state, root_port: false, realtime: false, tcp: false });
         fs::write(state.join("file"), "")
     });
     tried.join().expect("it ended").expect("its own directory");

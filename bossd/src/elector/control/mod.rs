@@ -24,7 +24,7 @@ use super::tasks::Tasks;
 
 pub use super::view::posture::present;
 pub use permissions::{Access, begin};
-pub use server::{Limits, serve, spawn};
+pub use server::{ControlLimits, serve, spawn};
 
 /// The number of commands that can wait for the election thread. An operator gives one at a time,
 /// so more than this means that the thread is blocked. The client is then told to try again.
@@ -45,7 +45,7 @@ pub struct PreviewRequest {
     pub command: ClusterCommand,
     /// The caller, which is permitted to give the command.
     pub by: Caller,
-    /// Receives the answer. The client waits for it up to [`Limits::command`].
+    /// Receives the answer. The client waits for it up to [`ControlLimits::command`].
     pub reply: oneshot::Sender<Result<Preview, Refusal>>,
 }
 
@@ -54,7 +54,7 @@ pub struct PreviewRequest {
 pub struct SayRequest {
     /// A text that `control::message::check_text` accepts.
     pub text: String,
-    /// Receives which members have got it. The client waits for that up to [`Limits::command`].
+    /// Receives which members have got it. The client waits for that up to [`ControlLimits::command`].
     pub reply: oneshot::Sender<Result<Done, Refusal>>,
 }
 
@@ -64,7 +64,7 @@ pub struct ControlRequest {
     pub command: ClusterCommand,
     /// The caller, which is permitted to give the command.
     pub by: Caller,
-    /// Receives the answer. The client waits for it up to [`Limits::command`].
+    /// Receives the answer. The client waits for it up to [`ControlLimits::command`].
     pub reply: oneshot::Sender<Result<Done, Refusal>>,
 }
 

@@ -41,7 +41,7 @@ const ACCEPT_PAUSE: Span = Span::from_millis(100);
 
 /// The time limits.
 #[derive(Clone, Copy, Debug)]
-pub struct Limits {
+pub struct ControlLimits {
     /// For a client to send its next call or to read a reply. After that, it is disconnected.
     pub stall: Span,
     /// For the election thread to answer a command. After that, the client is told to try again.
@@ -56,7 +56,7 @@ pub struct Limits {
     pub stream_quiet: Span,
 }
 
-impl Default for Limits {
+impl Default for ControlLimits {
     fn default() -> Self {
         Self {
             stall: Span::from_secs(10),
@@ -75,7 +75,7 @@ impl Default for Limits {
 pub fn spawn(
     listener: UnixListener,
     access: watch::Receiver<Access>,
-    limits: Limits,
+    limits: ControlLimits,
     pictures: watch::Receiver<Arc<Picture>>,
     channels: Channels,
     reporter: impl Future<Output = ()> + Send + 'static,
@@ -91,7 +91,7 @@ pub fn spawn(
 pub async fn serve(
     listener: UnixListener,
     access: watch::Receiver<Access>,
-    limits: Limits,
+    limits: ControlLimits,
     pictures: watch::Receiver<Arc<Picture>>,
     channels: Channels,
 ) -> io::Result<()> {
@@ -118,7 +118,7 @@ pub async fn serve(
 /// The data that all connections share.
 struct ServerContext {
     access: watch::Receiver<Access>,
-    limits: Limits,
+    limits: ControlLimits,
     pictures: watch::Receiver<Arc<Picture>>,
     channels: Channels,
 }
@@ -289,7 +289,7 @@ impl Connection {
     /// sends another call. The caller then sends the last reply.
     async fn stream_status(&mut self) -> Result<(), ConnectionEnd> {
         let mut status = self.shared.pictures.clone();
-        let Limits { stream_pause, stream_quiet, .. } = self.shared.limits;
+        let ControlLimits { stream_pause, stream_quiet, .. } = self.shared.limits;
         while self.decoder.is_empty() {
             status.mark_unchanged();
             self.send(&Reply { continues: true, ..Reply::last(self.status()) }).await?;

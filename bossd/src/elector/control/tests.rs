@@ -32,7 +32,8 @@ use tokio::sync::{mpsc, watch};
 
 use super::permissions::Access;
 use super::{
-    Channels, ControlRequest, Limits, PreviewRequest, ReloadRequest, Request, SayRequest, spawn,
+    Channels, ControlLimits, ControlRequest, PreviewRequest, ReloadRequest, Request, SayRequest,
+    spawn,
 };
 use crate::clock::now;
 use crate::elector::joining::tokens::Tokens;
@@ -54,7 +55,7 @@ struct Bed {
 }
 
 impl Bed {
-    fn new(access: Access, limits: Limits) -> Self {
+    fn new(access: Access, limits: ControlLimits) -> Self {
         let directory = tempfile::tempdir().expect("a directory");
         let socket = directory.path().join("control.sock");
         let listener = UnixListener::bind(&socket).expect("a socket");
@@ -149,8 +150,12 @@ fn stranger() -> Access {
 }
 
 /// Limits that are short enough for tests.
-fn impatient() -> Limits {
-    Limits { stall: Span::from_millis(300), command: Span::from_millis(100), ..Limits::default() }
+fn impatient() -> ControlLimits {
+    ControlLimits {
+        stall: Span::from_millis(300),
+        command: Span::from_millis(100),
+        ..ControlLimits::default()
+    }
 }
 
 fn replies(stream: &mut UnixStream, count: usize) -> Vec<Reply> {
@@ -191,7 +196,7 @@ fn call(method: &str) -> Vec<u8> {
 
 #[test]
 fn a_reader_gets_the_status_as_it_is_now_with_a_verdict() {
-    let bed = Bed::new(reader(), Limits::default());
+    let bed = Bed::new(reader(), ControlLimits::default());
     let mut client = bed.client();
     let status: Status =
         serde_json::from_value(client.status().expect("a status")).expect("understood");
@@ -205,7 +210,7 @@ fn a_reader_gets_the_status_as_it_is_now_with_a_verdict() {
 
 #[test]
 fn a_reload_is_answered_when_it_is_done_or_at_once_and_is_not_for_readers() {
-    let mut bed = Bed::new(owner(), Limits::default());
+    let mut bed = Bed::new(owner(), ControlLimits::default());
     assert_eq!(bed.client().reload(false).expect("handed on"), Value::Null);
     let asked = bed.reloads.blocking_recv().expect("asked for");
     assert!(asked.reply.is_none(), "nobody waits");
@@ -218,7 +223,7 @@ fn a_reload_is_answered_when_it_is_done_or_at_once_and_is_not_for_readers() {
     let told = waits.join().expect("no panic").expect("answered");
     assert_eq!(serde_json::from_value::<Reload>(told).expect("understood"), outcome);
 
-    let bed = Bed::new(reader(), Limits::default());
+    let bed = Bed::new(reader(), ControlLimits::default());
     let refused = bed.client().reload(true).expect_err("not permitted");
     assert!(
         matches!(&refused, ClientError::Refused(Refusal { kind, .. })
@@ -229,7 +234,7 @@ fn a_reload_is_answered_when_it_is_done_or_at_once_and_is_not_for_readers() {
 
 #[test]
 fn rights_can_change_while_a_connection_is_open() {
-    let mut bed = Bed::new(reader(), Limits::default());
+    let mut bed = Bed::new(reader(), ControlLimits::default());
     let mut client = bed.client();
     client.status().expect("a reader");
     assert!(client.reload(false).is_err(), "not an operator");
@@ -242,7 +247,7 @@ fn rights_can_change_while_a_connection_is_open() {
 
 #[test]
 fn only_readers_may_get_explanations_and_the_history() {
-    let bed = Bed::new(reader(), Limits::default());
+    let bed = Bed::new(reader(), ControlLimits::default());
     let of = |node: Option<&str>| bed.client().explanation(node);
     let explained = |node| {
         let document = of(node).expect("explained");
@@ -260,7 +265,7 @@ fn only_readers_may_get_explanations_and_the_history() {
     let history: History = serde_json::from_value(history).expect("understood");
     assert_eq!((history.node.as_str(), history.entries.len()), ("beta", 1));
 
-    let bed = Bed::new(stranger(), Limits::default());
+    let bed = Bed::new(stranger(), ControlLimits::default());
     for asked in [bed.client().explanation(None), bed.client().history()] {
         let refused = asked.expect_err("not permitted");
         assert!(
@@ -273,7 +278,7 @@ fn only_readers_may_get_explanations_and_the_history() {
 
 #[test]
 fn a_reader_may_not_change_anything() {
-    let mut bed = Bed::new(reader(), Limits::default());
+    let mut bed = Bed::new(reader(), ControlLimits::default());
     let refused = bed.client().drain(&Drain::default()).expect_err("not permitted");
     assert!(
         matches!(&refused, ClientError::Refused(Refusal { kind: RefusalKind::NotPermitted, text })
@@ -286,7 +291,7 @@ fn a_reader_may_not_change_anything() {
 
 #[test]
 fn a_stranger_learns_only_what_kind_of_service_this_is() {
-    let bed = Bed::new(stranger(), Limits::default());
+    let bed = Bed::new(stranger(), ControlLimits::default());
     let mut client = bed.client();
     let info: Info = client.call(GET_INFO, &Value::Null).expect("info");
     assert!(info.interfaces.contains(&INTERFACE.to_owned()));
@@ -297,7 +302,7 @@ fn a_stranger_learns_only_what_kind_of_service_this_is() {
 
 #[test]
 fn the_service_describes_its_interfaces() {
-    let bed = Bed::new(owner(), Limits::default());
+    let bed = Bed::new(owner(), ControlLimits::default());
     let mut client = bed.client();
     let info: Info = client.call(GET_INFO, &Value::Null).expect("info");
     assert_eq!(info.product, "bossd");
@@ -311,7 +316,7 @@ fn the_service_describes_its_interfaces() {
 
 #[test]
 fn a_permitted_change_reaches_the_election_thread_with_its_caller() {
-    let mut bed = Bed::new(owner(), Limits::default());
+    let mut bed = Bed::new(owner(), ControlLimits::default());
     bed.elect(|request| {
         let outcome = match request.command {
             ClusterCommand::Drain { node, reason, force: false, for_s: None } => Ok(Done {
@@ -334,13 +339,13 @@ fn a_permitted_change_reaches_the_election_thread_with_its_caller() {
 #[test]
 fn a_preview_needs_the_same_rights_as_the_order() {
     let order = PreviewOrder { order: OrderKind::Resign, node: None, force: Some(true) };
-    let mut bed = Bed::new(owner(), Limits::default());
+    let mut bed = Bed::new(owner(), ControlLimits::default());
     bed.elect(|_| panic!("nothing is ordered"));
     let document = bed.client().preview(&order).expect("foreseen");
     let preview: Preview = serde_json::from_value(document).expect("a preview");
     assert_eq!(preview.order, format!("forced resign of uid {}", getuid()));
 
-    let mut bed = Bed::new(reader(), Limits::default());
+    let mut bed = Bed::new(reader(), ControlLimits::default());
     let refused = bed.client().preview(&order).expect_err("not permitted");
     assert!(
         matches!(&refused, ClientError::Refused(Refusal { kind, .. })
@@ -354,7 +359,7 @@ fn a_preview_needs_the_same_rights_as_the_order() {
 #[test]
 fn a_message_is_checked_and_needs_the_right_to_change_something() {
     let say = |text: &str| Say { text: text.to_owned() };
-    let mut bed = Bed::new(owner(), Limits::default());
+    let mut bed = Bed::new(owner(), ControlLimits::default());
     bed.elect(|_| panic!("nothing is ordered"));
     let done = bed.client().say(&say("<b>five minutes</b>")).expect("sent");
     assert_eq!(done.text, "only beta has got \"<b>five minutes</b>\"");
@@ -362,7 +367,7 @@ fn a_message_is_checked_and_needs_the_right_to_change_something() {
     let refused = bed.client().say(&say("a\u{1b}[2J")).expect_err("a control character");
     assert!(refused.to_string().contains("u{1b}, which would change"), "{refused}");
 
-    let mut bed = Bed::new(reader(), Limits::default());
+    let mut bed = Bed::new(reader(), ControlLimits::default());
     let refused = bed.client().say(&say("hello")).expect_err("not permitted");
     assert!(
         matches!(&refused, ClientError::Refused(Refusal { kind, .. })
@@ -375,7 +380,7 @@ fn a_message_is_checked_and_needs_the_right_to_change_something() {
 
 #[test]
 fn pipelined_calls_are_answered_in_order_and_oneway_calls_not_at_all() {
-    let bed = Bed::new(owner(), Limits::default());
+    let bed = Bed::new(owner(), ControlLimits::default());
     let mut stream = bed.raw();
     let oneway = Call { oneway: true, ..Call::new(GET_INFO, Value::Null) };
     let mut calls = call("io.boss.Cluster.Explode");
@@ -392,7 +397,7 @@ fn pipelined_calls_are_answered_in_order_and_oneway_calls_not_at_all() {
 
 #[test]
 fn a_stream_sends_each_change_and_ends_with_the_next_call() {
-    let bed = Bed::new(owner(), Limits::default());
+    let bed = Bed::new(owner(), ControlLimits::default());
     let mut next = 2;
     let seen = bed.client().watch(|status| {
         let epoch = status.boss.as_ref().expect("alpha").epoch;
@@ -419,7 +424,7 @@ fn a_stream_sends_each_change_and_ends_with_the_next_call() {
 
 #[test]
 fn the_server_ends_with_the_election_thread() {
-    let mut bed = Bed::new(owner(), Limits::default());
+    let mut bed = Bed::new(owner(), ControlLimits::default());
     let mut open = bed.raw();
     open.write_all(&call(GET_INFO)).expect("written");
     assert_eq!(replies(&mut open, 1).len(), 1);

@@ -1,5 +1,5 @@
 //! An announcement: a datagram that tells where a server can be reached, signed with the key of its
-//! certificate. Anyone can send one, so nothing in it counts before [`Received::check`].
+//! certificate. Anyone can send one, so nothing in it counts before [`ReceivedAnnouncement::check`].
 
 use std::net::SocketAddr;
 
@@ -44,7 +44,7 @@ struct Signed {
 
 /// An announcement from the network.
 #[derive(Debug)]
-pub(super) struct Received {
+pub(super) struct ReceivedAnnouncement {
     pub(super) announcement: Announcement,
     /// The node that the certificate names. Anyone can claim it until the certificate is checked.
     pub(super) sender: Identity,
@@ -72,7 +72,7 @@ impl Announcement {
     }
 }
 
-impl Received {
+impl ReceivedAnnouncement {
     /// Returns `None` if the datagram is not an announcement that this version can read.
     pub(super) fn parse(datagram: &[u8]) -> Option<Self> {
         let signed = datagram.strip_prefix(HEAD).filter(|_| datagram.len() <= LONGEST)?;
@@ -184,7 +184,7 @@ pub(super) mod tests {
     fn an_announcement_of_a_server_of_the_cluster_is_accepted_unchanged() {
         let authority = Authority::new();
         let datagram = datagram(&announcement(), &authority.issue("web", "alpha"));
-        let received = Received::parse(&datagram).expect("readable");
+        let received = ReceivedAnnouncement::parse(&datagram).expect("readable");
         assert_eq!(received.announcement, announcement());
         assert_eq!(received.sender.node(), "alpha");
         let other = Authority::new().certificate();
@@ -208,7 +208,8 @@ pub(super) mod tests {
         let authority = Authority::new();
         for (from, to, why) in [(-HOUR, -10, "has expired"), (60, HOUR, "clocks of both servers")] {
             let tls = authority.issue_between("web", "alpha", from, to);
-            let received = Received::parse(&datagram(&announcement(), &tls)).expect("readable");
+            let received =
+                ReceivedAnnouncement::parse(&datagram(&announcement(), &tls)).expect("readable");
             let refusal = received.check(&[authority.certificate()], UnixTime::now());
             assert!(refusal.clone().is_err_and(|refusal| refusal.contains(why)), "{refusal:?}");
         }
@@ -222,11 +223,14 @@ pub(super) mod tests {
         for at in 0..whole.len() {
             let mut changed = whole.clone();
             changed[at] ^= 1;
-            let accepted = Received::parse(&changed)
+            let accepted = ReceivedAnnouncement::parse(&changed)
                 .filter(|received| received.check(&authorities, UnixTime::now()).is_ok());
             assert!(accepted.is_none(), "byte {at}: {accepted:?}");
-            assert!(Received::parse(&whole[..at]).is_none(), "{at} bytes");
+            assert!(ReceivedAnnouncement::parse(&whole[..at]).is_none(), "{at} bytes");
         }
-        assert!(Received::parse(&[whole, vec![0; LONGEST]].concat()).is_none(), "too long");
+        assert!(
+            ReceivedAnnouncement::parse(&[whole, vec![0; LONGEST]].concat()).is_none(),
+            "too long"
+        );
     }
 }

@@ -15,7 +15,7 @@ use rustls_pki_types::{CertificateDer, UnixTime};
 use tokio::sync::mpsc;
 use tracing::{debug, info, warn};
 
-use super::announcement::{Announcement, LONGEST, MOST_IDS, Received};
+use super::announcement::{Announcement, LONGEST, MOST_IDS, ReceivedAnnouncement};
 use super::own::OwnAddress;
 use super::segment::{PATIENCE, Segment, Way};
 use super::{AnnouncedServer, DiscoveryReport};
@@ -143,7 +143,7 @@ impl Beacon {
 
     /// Handles a datagram. The cheap checks come first.
     fn hear(&mut self, datagram: &[u8], from: IpAddr) {
-        let Some(received) = Received::parse(datagram) else { return };
+        let Some(received) = ReceivedAnnouncement::parse(datagram) else { return };
         let (credentials, sender) = (Arc::clone(&self.credentials), received.sender.clone());
         if sender.cluster() != credentials.cluster {
             // Several clusters may use the same network.
@@ -172,14 +172,14 @@ impl Beacon {
 
     /// Returns whether a later announcement of this server has arrived already. That ends after a
     /// while, because the server's clock may have been set back.
-    fn is_outdated(&self, received: &Received) -> bool {
+    fn is_outdated(&self, received: &ReceivedAnnouncement) -> bool {
         self.latest.get(received.sender.node()).is_some_and(|(sent_ms, at)| {
             received.announcement.sent_ms <= *sent_ms && at.elapsed(now()) < REMEMBERED
         })
     }
 
-    fn accept(&mut self, received: Received, from: IpAddr) {
-        let Received { announcement, sender, .. } = received;
+    fn accept(&mut self, received: ReceivedAnnouncement, from: IpAddr) {
+        let ReceivedAnnouncement { announcement, sender, .. } = received;
         let address = announcement.address;
         if !can_be_dialled(address, from) {
             debug!("{} announces {address}, which cannot be dialled", sender.node());

@@ -40,7 +40,7 @@ impl Way {
 /// The open sockets of one way.
 #[derive(Debug)]
 pub(super) struct Segment {
-    interface: Interface,
+    interface: SegmentInterface,
     to: SocketAddr,
     receiver: UdpSocket,
     sender: UdpSocket,
@@ -50,7 +50,7 @@ impl Segment {
     /// Opens the sockets on the interface that has `own`, an address of this server.
     pub(super) fn open(way: Way, own: IpAddr) -> Result<Self, String> {
         let destination = way.destination();
-        let interface = Interface::with(own, destination)?;
+        let interface = SegmentInterface::with(own, destination)?;
         let to = interface.address(destination, PORT);
         let receiver = receiver(to, &interface).map_err(|error| match error.kind() {
             ErrorKind::AddrInUse => format!(
@@ -65,7 +65,7 @@ impl Segment {
 
     /// Returns whether the interface still has this address of this server.
     pub(super) fn is_on(&self, own: IpAddr) -> bool {
-        Interface::with(own, self.to.ip()).is_ok_and(|interface| interface == self.interface)
+        SegmentInterface::with(own, self.to.ip()).is_ok_and(|interface| interface == self.interface)
     }
 
     pub(super) fn send(&self, datagram: &[u8]) -> Result<(), String> {
@@ -90,12 +90,12 @@ impl Segment {
 
 /// A network interface, and its address for the kind of the destination (IPv4 or IPv6).
 #[derive(Debug, PartialEq, Eq)]
-struct Interface {
+struct SegmentInterface {
     index: u32,
     from: IpAddr,
 }
 
-impl Interface {
+impl SegmentInterface {
     fn with(own: IpAddr, destination: IpAddr) -> Result<Self, String> {
         let here = own_addresses();
         let name = here.iter().find(|it| it.ip == own).map(|it| &it.interface);
@@ -127,7 +127,7 @@ fn index_of(interface: &str) -> u32 {
     indexes.next().and_then(|index| u32::try_from(index).ok()).unwrap_or(0)
 }
 
-fn receiver(to: SocketAddr, interface: &Interface) -> io::Result<UdpSocket> {
+fn receiver(to: SocketAddr, interface: &SegmentInterface) -> io::Result<UdpSocket> {
     let socket = Socket::new(Domain::for_address(to), Type::DGRAM, Some(Protocol::UDP))?;
     // Several instances on one host share the port, and each receives everything.
     socket.set_reuse_address(true)?;
@@ -143,7 +143,7 @@ fn receiver(to: SocketAddr, interface: &Interface) -> io::Result<UdpSocket> {
     Ok(socket.into())
 }
 
-fn sender(interface: &Interface) -> io::Result<UdpSocket> {
+fn sender(interface: &SegmentInterface) -> io::Result<UdpSocket> {
     let socket = UdpSocket::bind(interface.address(interface.from, 0))?;
     socket.set_broadcast(true)?;
     if interface.from.is_ipv6() {
@@ -163,7 +163,7 @@ mod tests {
     use std::thread;
 
     use super::*;
-    use crate::elector::confine::{Reach, lock_in};
+    use crate::elector::confine::{Reachable, lock_in};
 
     const LOOPBACK: IpAddr = IpAddr::V4(Ipv4Addr::LOCALHOST);
 
@@ -188,7 +188,7 @@ mod tests {
         let at = state.path().to_owned();
         let way = Way::Multicast("239.255.77.104".parse().expect("an address"));
         let tried = thread::spawn(move || {
-            lock_in(&Reach { state: &at, root_port: false, realtime: false, tcp: false });
+            lock_in(&Reachable { state: &at, root_port: false, realtime: false, tcp: false });
             Segment::open(way, LOOPBACK)?.send(b"here")
         });
         assert_eq!(tried.join().expect("nothing is killed for what it tries"), Ok(()));

@@ -7,7 +7,7 @@ use control::model::{CheckState, Level, Member, Status};
 
 use super::View;
 use crate::elector::view::store::of as store_of;
-use text::Kind::{Counter, Gauge, Summary};
+use text::MetricKind::{Counter, Gauge, Summary};
 use text::Text;
 
 pub use text::Format;

@@ -47,7 +47,7 @@ use crate::tls::TlsMaterial;
 
 /// What the answers are made from.
 #[derive(Clone)]
-pub struct Sources {
+pub struct SiteSources {
     pub pictures: watch::Receiver<Arc<Picture>>,
     /// What this node may do now, even if the election's thread stands still.
     pub acting: Arc<Acting>,
@@ -89,7 +89,7 @@ impl Port {
 
     /// Serves the port on a new thread. Returns the problem if that is not possible. The node takes
     /// part in elections nevertheless.
-    pub fn serve(self, sources: Sources) -> Result<(), String> {
+    pub fn serve(self, sources: SiteSources) -> Result<(), String> {
         let HttpConfig { listen, tls } = self.config;
         let started = self.listener.and_then(|listener| {
             thread::Builder::new().name("http".to_owned()).spawn(move || {
@@ -113,7 +113,7 @@ impl Port {
     }
 }
 
-fn serve(listener: TcpListener, tls: bool, sources: Sources) -> io::Result<()> {
+fn serve(listener: TcpListener, tls: bool, sources: SiteSources) -> io::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(server::serve(listener, tls, sources, Limits::default()))
 }

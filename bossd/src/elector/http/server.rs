@@ -13,7 +13,7 @@ use tokio::time::sleep;
 use tokio_rustls::TlsAcceptor;
 use tracing::{debug, warn};
 
-use super::Sources;
+use super::SiteSources;
 use super::connection::{Client, EarlyEnd, Limits, Patience};
 use super::site::Site;
 use super::tls::{self, Https};
@@ -32,7 +32,7 @@ const BETWEEN_LINES: Span = Span::from_secs(600);
 pub async fn serve(
     listener: TcpListener,
     tls: bool,
-    sources: Sources,
+    sources: SiteSources,
     limits: Limits,
 ) -> io::Result<()> {
     let listener = tokio::net::TcpListener::from_std(listener)?;

@@ -10,7 +10,7 @@ use serde::Serialize;
 use tokio::sync::Semaphore;
 
 use super::events::STREAMS;
-use super::{Sources, View};
+use super::{SiteSources, View};
 use crate::clock;
 use crate::elector::view::explain::explain;
 use crate::elector::view::picture::Picture;
@@ -21,7 +21,7 @@ use crate::elector::view::posture::present;
 const FRESH: Span = Span::from_millis(250);
 
 pub struct Site {
-    pub sources: Sources,
+    pub sources: SiteSources,
     /// The port is on loopback, and no certificate proves the name of this server.
     pub is_local: bool,
     /// The places of clients that get events.
@@ -30,7 +30,7 @@ pub struct Site {
 }
 
 impl Site {
-    pub fn new(sources: Sources, is_local: bool) -> Self {
+    pub fn new(sources: SiteSources, is_local: bool) -> Self {
         let streams = Arc::new(Semaphore::new(STREAMS));
         Self { sources, is_local, streams, last: Mutex::new(None) }
     }

@@ -42,7 +42,7 @@ struct Silence {
 enum FenceStage {
     /// No command was run.
     Begun,
-    Runs(Run),
+    Runs(FenceRun),
     /// The command did not confirm that the host is off.
     Failed {
         again: Moment,
@@ -54,7 +54,7 @@ enum FenceStage {
 }
 
 /// A run of the command, with the loss that it is for.
-struct Run {
+struct FenceRun {
     number: u64,
     failures: u32,
     loss: Loss,
@@ -119,7 +119,7 @@ impl Fences {
                 address: member.map(|member| member.address.to_string()).unwrap_or_default(),
                 epoch: loss.epoch,
             });
-            silence.stage = FenceStage::Runs(Run { number: self.last, failures, loss });
+            silence.stage = FenceStage::Runs(FenceRun { number: self.last, failures, loss });
         }
         orders
     }
@@ -142,7 +142,7 @@ impl Fences {
         let (node, silence) = self.peers.iter_mut().find(|(_, silence)| {
             matches!(&silence.stage, FenceStage::Runs(current) if current.number == run)
         })?;
-        let FenceStage::Runs(Run { failures, loss: then, .. }) =
+        let FenceStage::Runs(FenceRun { failures, loss: then, .. }) =
             std::mem::replace(&mut silence.stage, FenceStage::Begun)
         else {
             return None;

@@ -29,7 +29,7 @@ const FIRST_PAUSE: Span = Span::from_secs(10);
 /// A single failure may have a cause that is over soon, such as a restart.
 const FAILURES_TOLD: u32 = 2;
 
-pub(crate) struct Renewal {
+pub(crate) struct RenewalKeeper {
     step: RenewalStage,
     /// When the next check is due, or when the present step has taken too long.
     due: Moment,
@@ -53,7 +53,7 @@ enum RenewalStage {
     Installing,
 }
 
-impl Renewal {
+impl RenewalKeeper {
     pub(crate) fn new(now: Moment, seed: u64) -> Self {
         let (step, failures, why) = (RenewalStage::Waiting, 0, None);
         let mut new = Self { step, due: now, failures, why, is_hurried: false, seed };
@@ -311,7 +311,7 @@ mod tests {
 
     #[test]
     fn pauses_grow_after_failures_and_each_reason_is_told_once() {
-        let mut renewal = Renewal::new(at(0), 0);
+        let mut renewal = RenewalKeeper::new(at(0), 0);
         let mut fail = |why: &str| renewal.fail(at(100), why, EVERY);
         assert_eq!(fail("no"), (FIRST_PAUSE, true));
         assert_eq!(fail("no"), (FIRST_PAUSE.times(2), false));
@@ -332,7 +332,7 @@ mod tests {
 
     #[test]
     fn a_stage_that_begins_during_a_renewal_is_noticed_right_after_it() {
-        let mut renewal = Renewal::new(at(0), 0);
+        let mut renewal = RenewalKeeper::new(at(0), 0);
         renewal.begin(at(10), RenewalStage::Installing);
         renewal.hurry(at(11));
         assert_eq!(renewal.due, at(10).plus(PATIENCE), "one step at a time");
@@ -344,7 +344,7 @@ mod tests {
 
     #[test]
     fn a_request_to_a_member_that_is_lost_is_made_again_soon() {
-        let mut renewal = Renewal::new(at(0), 0);
+        let mut renewal = RenewalKeeper::new(at(0), 0);
         renewal.begin(at(10), RenewalStage::Asked("alpha".to_owned()));
         renewal.lost(at(11), "gamma");
         assert_eq!(renewal.due, at(10).plus(PATIENCE));
@@ -354,7 +354,7 @@ mod tests {
 
     #[test]
     fn members_with_different_seeds_ask_at_different_times() {
-        let due = |seed| Renewal::new(at(0), seed).due.left_until_both(at(0));
+        let due = |seed| RenewalKeeper::new(at(0), seed).due.left_until_both(at(0));
         assert_eq!(due(0), SOON.part(2));
         assert!(due(0) < due(1) && due(1) < due(1_000) && due(1_023) < SOON);
     }

@@ -36,7 +36,7 @@ use tokio::sync::{mpsc, watch};
 
 use self::attached::Attached;
 use self::follow::{Follower, Following};
-use self::relay::Port;
+use self::relay::RelayPort;
 use super::control::Request;
 use super::look_ups::LookUps;
 use super::peers::PeerEvent;
@@ -137,7 +137,7 @@ pub struct Beginning {
 pub fn start(
     observers: &Observers,
     own: Own,
-    port: Option<Port>,
+    port: Option<RelayPort>,
     beginning: Beginning,
 ) -> Result<(), String> {
     match observers {

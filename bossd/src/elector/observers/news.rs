@@ -26,7 +26,7 @@ const MOST_SAID: usize = 16;
 const LONGEST_TEXT: usize = 1_000;
 
 #[derive(Debug, Clone)]
-struct Part {
+struct NewsPart {
     /// The number of the bulletin in which it was new.
     since: u64,
     bytes: Arc<[u8]>,
@@ -37,10 +37,10 @@ struct Part {
 pub struct Bulletin {
     /// Each bulletin has a higher number than the one before.
     pub number: u64,
-    state: Option<(Version, Part)>,
-    leader: Option<Part>,
-    presence: Option<Part>,
-    said: VecDeque<Part>,
+    state: Option<(Version, NewsPart)>,
+    leader: Option<NewsPart>,
+    presence: Option<NewsPart>,
+    said: VecDeque<NewsPart>,
     alive: Arc<[u8]>,
 }
 
@@ -109,7 +109,7 @@ impl Editor {
     pub fn edit(&mut self, now: Moment, picture: &Picture) -> Option<Bulletin> {
         let is_first = self.last.number == 0;
         let number = self.last.number + 1;
-        let part = |frame: &Frame| encoded(frame).map(|bytes| Part { since: number, bytes });
+        let part = |frame: &Frame| encoded(frame).map(|bytes| NewsPart { since: number, bytes });
         let (cluster, snapshot) = (picture.background.cluster_id(), &picture.snapshot);
         let heartbeat = leader(cluster, snapshot);
         let mut has_changed = false;
@@ -131,7 +131,7 @@ impl Editor {
             |heartbeat| passed_on(kind::LEADER, &heartbeat),
         );
         let leader = part(&frame);
-        let is_same = |old: &Part| leader.as_ref().is_some_and(|new| new.bytes == old.bytes);
+        let is_same = |old: &NewsPart| leader.as_ref().is_some_and(|new| new.bytes == old.bytes);
         if !self.last.leader.as_ref().is_some_and(is_same) {
             self.last.leader = leader;
             has_changed = true;

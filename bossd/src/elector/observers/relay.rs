@@ -23,8 +23,8 @@ use super::Own;
 use super::attached::Attached;
 use super::news::{Bulletin, Editor};
 use super::security;
-use super::wire::{self, Attach, End, MOST_FROM_OBSERVER, kind};
-use crate::config::{Attach as Attaching, NodeConfig};
+use super::wire::{self, AttachRequest, End, MOST_FROM_OBSERVER, kind};
+use crate::config::{Attach, NodeConfig};
 use crate::elector::allowance::Allowance;
 use crate::elector::http;
 use crate::elector::peers::Frame;
@@ -51,15 +51,15 @@ const LINES: u32 = 4;
 const BETWEEN_LINES: Span = Span::from_secs(60);
 
 /// The port for observers. The sandbox forbids to open one, so this comes before it.
-pub struct Port {
+pub struct RelayPort {
     listener: io::Result<TcpListener>,
     number: u16,
 }
 
-impl Port {
+impl RelayPort {
     /// Opens the port if this node accepts observers.
     pub fn open(node: &NodeConfig) -> Option<Self> {
-        if node.attach != Attaching::Accepts {
+        if node.attach != Attach::Accepts {
             return None;
         }
         let number = node.listen.rsplit_once(':')?.1.parse().ok()?;
@@ -219,7 +219,7 @@ async fn accept(listener: tokio::net::TcpListener, office: Arc<Office>) {
 /// An observer that was accepted.
 struct Introduced {
     stream: TlsStream<TcpStream>,
-    attach: Attach,
+    attach: AttachRequest,
     /// The ids of the cluster at that time.
     ids: Arc<[u128]>,
 }
@@ -248,7 +248,7 @@ async fn introduce(
     let mut stream = acceptor.accept(stream).await?;
     let certificate = security::certified(stream.get_ref().1)?;
     let frame = wire::read(&mut stream, MOST_FROM_OBSERVER).await?;
-    let attach: Attach = wire::body(&frame)?;
+    let attach: AttachRequest = wire::body(&frame)?;
     let checked = hello::check(&attach.hello, &certificate, &office.own.local(&ids));
     if let Err(why) = checked.and_then(|()| office.check_list(&attach.hello)) {
         wire::write(&mut stream, &wire::frame(kind::REFUSED, &why)).await?;

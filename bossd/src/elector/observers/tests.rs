@@ -13,7 +13,7 @@ use tokio::time::timeout;
 use tokio_rustls::client::TlsStream;
 
 use super::follow::link::introduce;
-use super::wire::{Attach, End, Report};
+use super::wire::{AttachRequest, End, Report};
 use super::*;
 use crate::clock;
 use crate::config::with_observer;
@@ -111,7 +111,7 @@ impl Served {
         let material = own.tls.borrow().clone();
         let ids = own.ids(&material);
         let client = Arc::new(security::client(&material).expect("sound files"));
-        let attach = Attach { hello: own.hello(&ids), has: None, report: Report::default() };
+        let attach = AttachRequest { hello: own.hello(&ids), has: None, report: Report::default() };
         let attached = introduce(self.address, client, &own, &ids, "beta", &attach).await;
         attached.map(|(stream, _)| stream)
     }

@@ -1,5 +1,5 @@
 //! What an observer and a member say to each other. The frames have the form of those between members.
-//! The observer introduces itself with [`Attach`]. From then on the member sends news, and the
+//! The observer introduces itself with [`AttachRequest`]. From then on the member sends news, and the
 //! observer a [`Report`] when it has changed.
 
 use std::io;
@@ -16,7 +16,7 @@ use crate::state::extensions::{decode, to_bytes};
 
 /// Kinds of frames. A number is never used again for something else.
 pub mod kind {
-    /// The introduction of the observer: an [`Attach`](super::Attach).
+    /// The introduction of the observer: an [`AttachRequest`](super::AttachRequest).
     pub const ATTACH: u16 = 80;
     /// The observer is accepted. The body is the Hello of the member.
     pub const ATTACHED: u16 = 81;
@@ -39,7 +39,7 @@ pub mod kind {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Attach {
+pub struct AttachRequest {
     pub hello: Hello,
     /// The term and the index of the cluster state that the observer has from another member.
     pub has: Option<(u64, u64)>,

@@ -12,7 +12,7 @@ use super::shared::PeerLayer;
 use super::state::PeerState;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(in crate::elector) struct Own {
+pub(in crate::elector) struct OwnEnd {
     pub(in crate::elector) ip: IpAddr,
     /// The interface that has the address.
     pub(in crate::elector) interface: String,
@@ -21,14 +21,14 @@ pub(in crate::elector) struct Own {
 }
 
 /// Returns the current addresses of this host, or none if they cannot be read.
-pub(in crate::elector) fn own_addresses() -> Vec<Own> {
+pub(in crate::elector) fn own_addresses() -> Vec<OwnEnd> {
     let Ok(all) = getifaddrs() else { return Vec::new() };
     let own = all.filter_map(|found| {
         let address = found.address?;
         let v4 = address.as_sockaddr_in().map(|v4| IpAddr::from(v4.ip()));
         let ip = v4.or_else(|| address.as_sockaddr_in6().map(|v6| v6.ip().into()))?;
         let is_up = found.flags.contains(InterfaceFlags::IFF_UP | InterfaceFlags::IFF_RUNNING);
-        Some(Own { ip, interface: found.interface_name, is_up })
+        Some(OwnEnd { ip, interface: found.interface_name, is_up })
     });
     own.collect()
 }
@@ -92,16 +92,16 @@ pub(in crate::elector) fn by_route(to: SocketAddr) -> Option<IpAddr> {
 /// another address of this host, if possible of the same interface.
 pub(in crate::elector) fn not_virtual(
     ip: IpAddr,
-    here: &[Own],
+    here: &[OwnEnd],
     virtual_ips: &[IpAddr],
 ) -> Option<IpAddr> {
     if !virtual_ips.contains(&ip) {
         return Some(ip);
     }
     // The name may have a label, as in eth0:web.
-    let device = |own: &Own| own.interface.split(':').next().unwrap_or_default().to_owned();
+    let device = |own: &OwnEnd| own.interface.split(':').next().unwrap_or_default().to_owned();
     let wanted = here.iter().find(|own| own.ip == ip).map(device);
-    let is_usable = |own: &&Own| {
+    let is_usable = |own: &&OwnEnd| {
         let is_local = match own.ip {
             IpAddr::V4(ip) => ip.is_link_local(),
             IpAddr::V6(ip) => ip.is_unicast_link_local(),
@@ -130,7 +130,7 @@ pub(super) struct Unreachable<'s> {
 impl Unreachable<'_> {
     /// Returns why the member does not answer, as far as this host can tell. `here` are the
     /// addresses of this host.
-    pub(super) fn why(&self, here: &[Own]) -> String {
+    pub(super) fn why(&self, here: &[OwnEnd]) -> String {
         let Self { peer, address, to, from, refused } = *self;
         if to.is_loopback() && !from.is_some_and(|from| from.is_loopback()) {
             return format!(
@@ -176,7 +176,7 @@ pub(super) fn unexplained(peer: &str) -> String {
     format!("no answer from {peer}; is bossd running there, and is UDP allowed in both directions?")
 }
 
-fn link_trouble(from: IpAddr, here: &[Own]) -> Option<String> {
+fn link_trouble(from: IpAddr, here: &[OwnEnd]) -> Option<String> {
     if here.is_empty() {
         return None;
     }
@@ -201,7 +201,7 @@ mod tests {
     const PEER: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 2));
 
     fn told(to: IpAddr, from: IpAddr, refused: Option<Errno>, is_up: bool) -> String {
-        let here = [Own { ip: OWN, interface: "eth0".to_owned(), is_up }];
+        let here = [OwnEnd { ip: OWN, interface: "eth0".to_owned(), is_up }];
         let from = Some(from);
         Unreachable { peer: "beta", address: "beta.example:26770", to, from, refused }.why(&here)
     }
@@ -243,7 +243,7 @@ mod tests {
 
     #[test]
     fn a_virtual_address_is_not_used_to_dial() {
-        let own = |ip: &str, interface: &str| Own {
+        let own = |ip: &str, interface: &str| OwnEnd {
             ip: ip.parse().expect("an address"),
             interface: interface.to_owned(),
             is_up: true,
@@ -257,7 +257,7 @@ mod tests {
             own("2001:db8::10", "eth0"),
         ];
         let [vip, vip6] = [here[2].ip, here[5].ip];
-        let chosen = |ip: IpAddr, here: &[Own]| not_virtual(ip, here, &[vip, vip6]);
+        let chosen = |ip: IpAddr, here: &[OwnEnd]| not_virtual(ip, here, &[vip, vip6]);
         assert_eq!(chosen(OWN, &here), Some(OWN));
         assert_eq!(chosen(vip, &here), Some(OWN), "of the same interface");
         assert_eq!(chosen(vip, &here[..3]), Some(here[1].ip), "of another one");

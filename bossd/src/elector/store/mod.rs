@@ -17,7 +17,7 @@ pub(in crate::elector) use self::program::Programs;
 pub(in crate::elector) use self::thread::{Helpers, StoreNews};
 
 use self::seat::Seat;
-use self::thread::{Access, StoreThread, StoreWork, ToStore};
+use self::thread::{StoreAccess, StoreThread, StoreWork, ToStore};
 use super::view::store::StoreFacts;
 use crate::clock;
 use crate::config::{self, Attach, Config};
@@ -133,7 +133,7 @@ impl StoreMember {
         } else {
             (None, format!(".check-{me}"))
         };
-        thread.send(ToStore::Open(Box::new(Access { seat, text, files, beside, check })));
+        thread.send(ToStore::Open(Box::new(StoreAccess { seat, text, files, beside, check })));
     }
 
     fn order(&self, work: StoreWork) {

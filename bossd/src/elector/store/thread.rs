@@ -29,7 +29,7 @@ pub(super) struct StoreThread(UnboundedSender<ToStore>);
 
 pub(super) enum ToStore {
     /// Use this record from now on.
-    Open(Box<Access>),
+    Open(Box<StoreAccess>),
     Do(StoreWork),
 }
 
@@ -44,7 +44,7 @@ pub(super) enum StoreWork {
 }
 
 /// What is needed to reach the record.
-pub(super) struct Access {
+pub(super) struct StoreAccess {
     /// The number of the seat, for the news.
     pub(super) seat: u64,
     pub(super) text: RecordText,
@@ -125,13 +125,13 @@ async fn serve(
 
 /// The record, as this thread uses it.
 struct OpenRecord {
-    access: Access,
+    access: StoreAccess,
     /// Why it cannot be reached, if that is certain.
     object: Result<StoreObject, String>,
 }
 
 impl OpenRecord {
-    fn new(access: Access, helpers: &Helpers) -> Self {
+    fn new(access: StoreAccess, helpers: &Helpers) -> Self {
         let object = StoreObject::open(&access, access.beside.as_deref(), helpers);
         Self { access, object }
     }
@@ -213,7 +213,7 @@ enum StoreObject {
 }
 
 impl StoreObject {
-    fn open(access: &Access, beside: Option<&str>, helpers: &Helpers) -> Result<Self, String> {
+    fn open(access: &StoreAccess, beside: Option<&str>, helpers: &Helpers) -> Result<Self, String> {
         let address = &access.text.place;
         let place = Place::parse(address)?;
         if place.program().is_some() {

@@ -12,7 +12,7 @@ use tracing::{error, info, warn};
 
 use super::Daemon;
 use super::stop::Stopping;
-use crate::executor::read_anew::{NewFiles, PresentFiles, Scope, read_anew};
+use crate::executor::read_anew::{NewFiles, PresentFiles, ReloadScope, read_anew};
 use crate::executor::record::remembered;
 use crate::ipc::{AppliedReload, ToElector};
 use crate::{journal, logging, systemd};
@@ -140,12 +140,12 @@ impl Daemon {
             let Some(serving) = &self.environment.serving else { return };
             let scope = if wanted == Wanted::Everything {
                 info!("reloading the configuration and the certificates");
-                Scope::Everything(self.environment.sources.cluster.path.clone())
+                ReloadScope::Everything(self.environment.sources.cluster.path.clone())
             } else {
                 info!("reloading the certificates");
                 let reloaded = self.environment.reloaded.as_ref();
                 let sources = reloaded.unwrap_or(&self.environment.sources).clone();
-                Scope::Certificates { sources }
+                ReloadScope::Certificates { sources }
             };
             systemd::reloading();
             let before = PresentFiles {

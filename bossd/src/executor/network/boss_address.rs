@@ -28,7 +28,7 @@ pub(super) struct BossAddress {
     /// The neighbours have to be asked whether one of them has it.
     pub(super) asks: bool,
     pub(super) conflict: Option<Conflict>,
-    pub(super) refusal: Option<Refusal>,
+    pub(super) refusal: Option<KernelRefusal>,
 }
 
 /// Another host that answers for the address.
@@ -41,7 +41,7 @@ pub(super) struct Conflict {
 
 /// Why the kernel has not set or removed an address, and when.
 #[derive(Clone, Debug)]
-pub(super) struct Refusal {
+pub(super) struct KernelRefusal {
     pub(super) why: String,
     at: Moment,
 }
@@ -111,7 +111,7 @@ impl BossAddress {
 
     /// Handles the kernel's refusal to set the address.
     pub(super) fn refuse(&mut self, now: Moment, why: String) {
-        self.refusal = Some(Refusal::new(now, why));
+        self.refusal = Some(KernelRefusal::new(now, why));
     }
 
     /// Handles a host that answers for the address. If there are several, the first one is named.
@@ -142,7 +142,7 @@ impl BossAddress {
     pub(super) fn wakes(&self) -> impl Iterator<Item = Moment> {
         let rounds = self.rounds.as_ref().map(Rounds::due);
         let conflict = self.conflict.as_ref().map(Conflict::end);
-        let refusal = self.refusal.as_ref().map(Refusal::again);
+        let refusal = self.refusal.as_ref().map(KernelRefusal::again);
         let pace = [self.pace.again(), self.pace.calm()];
         [rounds, conflict, refusal].into_iter().flatten().chain(pace)
     }
@@ -154,7 +154,7 @@ impl Conflict {
     }
 }
 
-impl Refusal {
+impl KernelRefusal {
     pub(super) fn new(now: Moment, why: String) -> Self {
         Self { why, at: now }
     }

@@ -17,7 +17,7 @@ use election::{Epoch, Moment, Span};
 use nix::errno::Errno;
 use tokio::sync::oneshot;
 
-use super::boss_address::{BossAddress, Refusal};
+use super::boss_address::{BossAddress, KernelRefusal};
 use super::host::HostFiles;
 use super::message::{FoundAddress, Interface};
 use super::{NetworkConfig, NetworkOrder, Placed};
@@ -42,11 +42,11 @@ pub(super) struct Holder {
     unlisted: Option<Errno>,
     /// What bossd has set and not yet removed, each with the last attempt to remove it if that has
     /// failed.
-    ours: BTreeMap<Spot, Option<Refusal>>,
+    ours: BTreeMap<Spot, Option<KernelRefusal>>,
     /// What an earlier run may have left, until it was looked for.
     left: Option<LeftAddresses>,
     /// `None` while the addresses must not be set.
-    reign: Option<Reign>,
+    reign: Option<AddressReign>,
     /// When the permit ends.
     permit: Moment,
     /// The highest epoch whose addresses were removed.
@@ -90,7 +90,7 @@ pub(super) struct Listed {
 }
 
 #[derive(Debug)]
-struct Reign {
+struct AddressReign {
     epoch: Epoch,
     /// Only recorded addresses are set, so that a clean-up knows them.
     recorded: Vec<Placed>,
@@ -196,7 +196,7 @@ impl Holder {
             Some(reign) if reign.epoch == epoch => reign,
             _ => {
                 self.addresses.iter_mut().for_each(BossAddress::begin);
-                Reign { epoch, recorded: Vec::new(), waiting: Vec::new() }
+                AddressReign { epoch, recorded: Vec::new(), waiting: Vec::new() }
             }
         };
         reign.recorded.extend(places);
@@ -222,7 +222,7 @@ impl Holder {
     /// Returns what the thread has to do next. Removals come first. Once nothing is left to do for
     /// an order, it is answered.
     pub(super) fn next_step(&mut self, now: Moment) -> Option<KernelStep> {
-        let is_due = |failed: &Option<Refusal>| {
+        let is_due = |failed: &Option<KernelRefusal>| {
             failed.as_ref().is_none_or(|failed| failed.again().over_when_either(now))
         };
         let mut ours = self.ours.iter();
@@ -311,7 +311,7 @@ impl Holder {
         let is_lost = self.addresses.iter().any(|one| one.place.is_none());
         let look = is_lost.then(|| now.plus(LOOK_AGAIN));
         let times = [permit, look, self.list_at].into_iter().flatten();
-        let removals = self.ours.values().flatten().map(Refusal::again);
+        let removals = self.ours.values().flatten().map(KernelRefusal::again);
         let all = times.chain(removals).chain(self.addresses.iter().flat_map(BossAddress::wakes));
         // Nothing is left to do for what is past.
         all.filter(|at| !at.over_when_either(now)).reduce(Moment::earliest)

@@ -17,11 +17,11 @@ use crate::executor::transition::outcome::Step;
 /// All clones share the same processes.
 #[derive(Debug, Clone, Default)]
 pub struct Survivors {
-    known: Arc<Mutex<Known>>,
+    known: Arc<Mutex<Survivor>>,
 }
 
 #[derive(Debug, Default)]
-struct Known {
+struct Survivor {
     /// `None` until the first look at the process.
     by_pid: BTreeMap<i32, Option<Watched>>,
     /// The searches that have not ended in time, by their numbers.
@@ -117,7 +117,7 @@ impl Survivors {
         self.lock().searches.len()
     }
 
-    fn lock(&self) -> MutexGuard<'_, Known> {
+    fn lock(&self) -> MutexGuard<'_, Survivor> {
         self.known.lock().expect("no holder panics")
     }
 }

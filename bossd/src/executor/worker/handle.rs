@@ -23,12 +23,12 @@ use crate::own_program::{OWN_PROGRAM, own_name};
 /// the same one.
 #[derive(Debug, Clone, Default)]
 pub(in crate::executor) struct WorkerOrders {
-    present: Rc<RefCell<Present>>,
+    present: Rc<RefCell<RunningWorker>>,
     survivors_of_roles: Survivors,
 }
 
 #[derive(Debug, Default)]
-struct Present {
+struct RunningWorker {
     /// `None` while no worker gets orders.
     to: Option<ipc::Sender<ToWorker>>,
     /// The last worker, until it was waited for.

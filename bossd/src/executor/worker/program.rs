@@ -46,7 +46,7 @@ pub(super) struct WorkerProgram {
 
 /// Why a program must end before it does so itself.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Cut {
+pub(super) enum Interruption {
     /// Its time limit is over.
     Timeout(Span),
     /// It is not wanted any more.
@@ -66,7 +66,7 @@ pub(super) struct Run {
 }
 
 /// Follows a program while it runs.
-pub(super) trait Follower: fmt::Debug {
+pub(super) trait ProgramWatcher: fmt::Debug {
     /// Its main process runs.
     fn started(&self, pid: u32);
 
@@ -78,7 +78,7 @@ pub(super) trait Follower: fmt::Debug {
 pub(super) async fn run(
     program: &WorkerProgram,
     spared: &Spared,
-    cut: impl Future<Output = Cut>,
+    cut: impl Future<Output = Interruption>,
 ) -> Run {
     run_followed(program, spared, cut, None).await
 }
@@ -87,8 +87,8 @@ pub(super) async fn run(
 pub(super) async fn run_followed(
     program: &WorkerProgram,
     spared: &Spared,
-    cut: impl Future<Output = Cut>,
-    follower: Option<Rc<dyn Follower>>,
+    cut: impl Future<Output = Interruption>,
+    follower: Option<Rc<dyn ProgramWatcher>>,
 ) -> Run {
     run_with(program, spared, cut, follower, None).await
 }
@@ -98,7 +98,7 @@ pub(super) async fn run_followed(
 pub(super) async fn run_exchange(
     program: &WorkerProgram,
     spared: &Spared,
-    cut: impl Future<Output = Cut>,
+    cut: impl Future<Output = Interruption>,
     exchange: &Exchange,
 ) -> Run {
     run_with(program, spared, cut, None, Some(exchange)).await
@@ -107,19 +107,19 @@ pub(super) async fn run_exchange(
 async fn run_with(
     program: &WorkerProgram,
     spared: &Spared,
-    cut: impl Future<Output = Cut>,
-    follower: Option<Rc<dyn Follower>>,
+    cut: impl Future<Output = Interruption>,
+    follower: Option<Rc<dyn ProgramWatcher>>,
     exchange: Option<&Exchange>,
 ) -> Run {
     let begun = clock::now();
-    let said = RefCell::new(Said { follower: follower.clone(), ..Said::default() });
+    let said = RefCell::new(OutputSoFar { follower: follower.clone(), ..OutputSoFar::default() });
     let mut cut = pin!(cut);
     let started = tokio::select! {
         biased;
         started = start(program, spared, exchange.is_some()) => started,
         cut = cut.as_mut() => Err(match cut {
-            Cut::Timeout(limit) => format!("could not be started within {limit}"),
-            Cut::Stop => text(cut),
+            Interruption::Timeout(limit) => format!("could not be started within {limit}"),
+            Interruption::Stop => text(cut),
         }),
     };
     let (outcome, survivor) = match started {
@@ -204,8 +204,8 @@ fn start_here(
 
 async fn attend(
     child: &mut Child,
-    cut: Pin<&mut impl Future<Output = Cut>>,
-    said: &RefCell<Said>,
+    cut: Pin<&mut impl Future<Output = Interruption>>,
+    said: &RefCell<OutputSoFar>,
     most_output: usize,
     exchange: Option<&Exchange>,
 ) -> Result<(), String> {
@@ -263,7 +263,7 @@ async fn attend(
 
 fn judge(
     status: io::Result<ExitStatus>,
-    said: &RefCell<Said>,
+    said: &RefCell<OutputSoFar>,
     most_output: usize,
 ) -> Result<(), String> {
     if said.borrow().bytes > most_output {
@@ -276,10 +276,10 @@ fn judge(
     }
 }
 
-fn text(cut: Cut) -> String {
+fn text(cut: Interruption) -> String {
     match cut {
-        Cut::Timeout(limit) => format!("did not end within {limit}"),
-        Cut::Stop => "was ended, because it is not wanted any more".to_owned(),
+        Interruption::Timeout(limit) => format!("did not end within {limit}"),
+        Interruption::Stop => "was ended, because it is not wanted any more".to_owned(),
     }
 }
 
@@ -321,13 +321,13 @@ thread_local! {
 
 /// The output so far.
 #[derive(Debug, Default)]
-struct Said {
+struct OutputSoFar {
     lines: VecDeque<String>,
     bytes: usize,
-    follower: Option<Rc<dyn Follower>>,
+    follower: Option<Rc<dyn ProgramWatcher>>,
 }
 
-impl Said {
+impl OutputSoFar {
     fn add(&mut self, line: &[u8]) {
         let text = one_line(line);
         if text.is_empty() {
@@ -358,7 +358,7 @@ fn plain(text: &[u8], most: usize) -> String {
 
 /// Reads until the end of the output, or until there is too much of it. The pipe is then closed, which
 /// ends a program that goes on writing.
-async fn read(pipe: Option<impl AsyncRead + Unpin>, said: &RefCell<Said>, most: usize) {
+async fn read(pipe: Option<impl AsyncRead + Unpin>, said: &RefCell<OutputSoFar>, most: usize) {
     let Some(mut pipe) = pipe else { return };
     let (mut buffer, mut line) = ([0; BUFFER], Vec::new());
     while let Ok(count @ 1..) = pipe.read(&mut buffer).await {

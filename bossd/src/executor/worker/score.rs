@@ -9,7 +9,7 @@ use election::Span;
 use tokio::sync::watch;
 
 use super::messages::{FromWorker, ToWorker};
-use super::program::{self, Cut, WorkerProgram};
+use super::program::{self, Interruption, WorkerProgram};
 use super::run::{News, Work};
 use crate::config::Config;
 use crate::executor::runner::tree::Spared;
@@ -73,8 +73,8 @@ async fn ask(
     loop {
         let cut = async {
             tokio::select! {
-                _ = stopped.changed() => Cut::Stop,
-                () = wait(LIMIT) => Cut::Timeout(LIMIT),
+                _ = stopped.changed() => Interruption::Stop,
+                () = wait(LIMIT) => Interruption::Timeout(LIMIT),
             }
         };
         let run = program::run(&program, &spared, cut).await;

@@ -12,7 +12,7 @@ use tokio::task::spawn_local;
 use super::exchange::Exchange;
 use super::messages::{FromWorker, ToWorker};
 use super::pause;
-use super::program::{self, Cut, WorkerProgram};
+use super::program::{self, Interruption, WorkerProgram};
 use super::run::{News, Work};
 use crate::account::Account;
 use crate::config::{self, Config};
@@ -50,12 +50,12 @@ struct Configured {
 }
 
 /// The number of a call, which no other one has while it runs.
-struct Slot {
+struct CallNumber {
     number: usize,
     running: Rc<RefCell<BTreeSet<usize>>>,
 }
 
-impl Drop for Slot {
+impl Drop for CallNumber {
     fn drop(&mut self) {
         self.running.borrow_mut().remove(&self.number);
     }
@@ -98,12 +98,12 @@ impl Work for StoreProgram {
 }
 
 impl StoreProgram {
-    fn slot(&self) -> Result<Slot, String> {
+    fn slot(&self) -> Result<CallNumber, String> {
         let mut running = self.running.borrow_mut();
         let number = (0..MOST).find(|number| !running.contains(number));
         let number = number.ok_or_else(|| format!("{MOST} programs of the store run already"))?;
         running.insert(number);
-        Ok(Slot { number, running: Rc::clone(&self.running) })
+        Ok(CallNumber { number, running: Rc::clone(&self.running) })
     }
 
     fn program(&self, call: &ProgramCall, slot: usize) -> Result<WorkerProgram, String> {
@@ -148,7 +148,7 @@ async fn run(
     let exchange = Exchange { input, ..Exchange::default() };
     let cut = async {
         pause(LIMIT).await;
-        Cut::Timeout(LIMIT)
+        Interruption::Timeout(LIMIT)
     };
     let mut run = program::run_exchange(program, spared, cut, &exchange).await;
     let (status, output) = (exchange.status.get(), exchange.output.take());

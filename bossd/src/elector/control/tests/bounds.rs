@@ -43,7 +43,7 @@ fn a_client_that_does_not_read_is_dropped_while_another_is_served() {
 
 #[test]
 fn a_call_above_the_size_limit_closes_the_connection() {
-    let bed = Bed::new(owner(), Limits::default());
+    let bed = Bed::new(owner(), ControlLimits::default());
     let mut flood = bed.raw();
     let mut written = 0;
     while written < 100 * MAX_MESSAGE {
@@ -59,7 +59,7 @@ fn a_call_above_the_size_limit_closes_the_connection() {
 
 #[test]
 fn garbage_ends_the_connection_without_an_answer() {
-    let bed = Bed::new(owner(), Limits::default());
+    let bed = Bed::new(owner(), ControlLimits::default());
     let mut garbage = bed.raw();
     garbage.write_all(b"\0GET / HTTP/1.1\0").expect("written");
     expect_closed(&mut garbage);
@@ -67,7 +67,7 @@ fn garbage_ends_the_connection_without_an_answer() {
 
 #[test]
 fn a_connection_above_the_limit_is_refused_until_another_one_closes() {
-    let bed = Bed::new(reader(), Limits::default());
+    let bed = Bed::new(reader(), ControlLimits::default());
     let mut open: Vec<Client> = (0..56).map(|_| bed.client()).collect();
     for client in &mut open {
         client.status().expect("there is room");

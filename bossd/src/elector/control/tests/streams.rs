@@ -8,9 +8,9 @@ use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use super::*;
 
 /// Limits for a stream that sends without a pause, even if nothing has changed.
-fn eager(stall: Span) -> Limits {
+fn eager(stall: Span) -> ControlLimits {
     let always = Span::from_millis(1);
-    Limits { stall, stream_pause: always, stream_quiet: always, ..Limits::default() }
+    ControlLimits { stall, stream_pause: always, stream_quiet: always, ..ControlLimits::default() }
 }
 
 fn more() -> Vec<u8> {
@@ -92,7 +92,7 @@ fn stalled_streams_do_not_delay_other_clients() {
 #[test]
 fn each_new_stream_ends_the_one_before_it() {
     const CALLS: usize = 200;
-    let bed = Bed::new(owner(), Limits::default());
+    let bed = Bed::new(owner(), ControlLimits::default());
     let mut flood = bed.raw();
     flood.write_all(&more().repeat(CALLS)).expect("written");
     // Each call ends the stream before it with a last reply that does not continue.
@@ -106,7 +106,7 @@ fn each_new_stream_ends_the_one_before_it() {
 
 #[test]
 fn garbage_in_a_stream_ends_it_and_the_connection() {
-    let bed = Bed::new(owner(), Limits::default());
+    let bed = Bed::new(owner(), ControlLimits::default());
     for garbage in [&b"\x00"[..], b"{\x00", b"GET / HTTP/1.1\r\n\r\n\x00", b"[]\x00"] {
         let mut stream = bed.raw();
         stream.write_all(&more()).expect("written");
@@ -119,7 +119,7 @@ fn garbage_in_a_stream_ends_it_and_the_connection() {
 
 #[test]
 fn a_call_above_the_size_limit_ends_a_stream() {
-    let bed = Bed::new(owner(), Limits::default());
+    let bed = Bed::new(owner(), ControlLimits::default());
     let mut stream = bed.raw();
     stream.write_all(&more()).expect("written");
     assert!(replies(&mut stream, 1)[0].continues);

@@ -35,7 +35,7 @@ fn change(change: TaskChange) -> ChangeTask {
 
 #[test]
 fn a_reader_sees_the_tasks_and_may_not_change_them() {
-    let bed = Bed::new(reader(), Limits::default());
+    let bed = Bed::new(reader(), ControlLimits::default());
     let mut client = bed.client();
     let tasks = json!({ "tasks": client.tasks().expect("listed") });
     assert_eq!(serde_json::from_value::<TasksReply>(tasks).expect("understood"), golden());
@@ -49,7 +49,7 @@ fn a_reader_sees_the_tasks_and_may_not_change_them() {
 
 #[test]
 fn the_answer_of_the_worker_reaches_the_client() {
-    let bed = Bed::new(owner(), Limits::default());
+    let bed = Bed::new(owner(), ControlLimits::default());
     let mut client = bed.client();
     let done = client.change_task(&change(TaskChange::Pause)).expect("possible");
     assert_eq!(done.text, "sync is paused");

@@ -11,13 +11,13 @@ pub enum Format {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Kind {
+pub(super) enum MetricKind {
     Gauge,
     Counter,
     Summary,
 }
 
-impl Kind {
+impl MetricKind {
     const fn as_str(self) -> &'static str {
         match self {
             Self::Gauge => "gauge",
@@ -41,7 +41,7 @@ impl Text {
     /// Adds a metric without a label, unless its value is unknown.
     pub(super) fn one(
         &mut self,
-        kind: Kind,
+        kind: MetricKind,
         name: &str,
         help: &str,
         value: impl Into<Option<f64>>,
@@ -55,7 +55,7 @@ impl Text {
     /// Adds a metric with these values of its label, unless there are none.
     pub(super) fn each<'l>(
         &mut self,
-        kind: Kind,
+        kind: MetricKind,
         (name, label): (&str, &str),
         help: &str,
         samples: impl IntoIterator<Item = (&'l str, f64)>,
@@ -68,7 +68,7 @@ impl Text {
         }
     }
 
-    fn head(&mut self, kind: Kind, name: &str, help: &str) {
+    fn head(&mut self, kind: MetricKind, name: &str, help: &str) {
         // In OpenMetrics, only the samples of a counter have this suffix.
         let suffix = if self.format == Format::OpenMetrics { "_total" } else { "" };
         let name = name.strip_suffix(suffix).unwrap_or(name);
@@ -117,15 +117,15 @@ mod tests {
             assert_eq!(escaped(text), wanted);
         }
         let mut text = Text::new(Format::Text);
-        text.each(Kind::Gauge, ("a", "b"), "Help.", [("\"} 1\nc", 2.5)]);
+        text.each(MetricKind::Gauge, ("a", "b"), "Help.", [("\"} 1\nc", 2.5)]);
         assert_eq!(text.end(), "# HELP a Help.\n# TYPE a gauge\na{b=\"\\\"} 1\u{fffd}c\"} 2.5\n");
     }
 
     #[test]
     fn a_metric_without_a_value_is_left_out() {
         let mut text = Text::new(Format::Text);
-        text.one(Kind::Gauge, "a", "Help.", None::<f64>);
-        text.each(Kind::Gauge, ("b", "c"), "Help.", []);
+        text.one(MetricKind::Gauge, "a", "Help.", None::<f64>);
+        text.each(MetricKind::Gauge, ("b", "c"), "Help.", []);
         assert_eq!(text.end(), "");
     }
 }

@@ -45,7 +45,8 @@ impl Bed {
         let (files, material) = watch::channel(authority.issue("web", "beta"));
         let acting = Arc::<Acting>::default();
         let (_, tasks) = watch::channel(Arc::default());
-        let sources = Sources { pictures: seen, acting: Arc::clone(&acting), tls: material, tasks };
+        let sources =
+            SiteSources { pictures: seen, acting: Arc::clone(&acting), tls: material, tasks };
         let server = std::thread::spawn(move || {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
             runtime.block_on(serve(listener, tls, sources, limits))

@@ -17,7 +17,7 @@ use tokio_rustls::client::TlsStream;
 
 use crate::elector::look_ups::LookUps;
 use crate::elector::observers::news::ALIVE;
-use crate::elector::observers::wire::{self, Attach, End, Report, kind};
+use crate::elector::observers::wire::{self, AttachRequest, End, Report, kind};
 use crate::elector::observers::{Own, security};
 use crate::elector::peers::hello::{self, Hello};
 use crate::elector::peers::{Frame, MAX_FRAME};
@@ -88,7 +88,7 @@ impl Link {
             security::client(&material).map_err(|error| End::Refused(error.to_string()))?;
         let report = self.report.borrow().clone();
         let (ids, has) = (self.own.ids(&material), self.has);
-        let attach = Attach { hello: self.own.hello(&ids), has, report };
+        let attach = AttachRequest { hello: self.own.hello(&ids), has, report };
         introduce(address, Arc::new(client), &self.own, &ids, &self.member, &attach).await
     }
 
@@ -129,7 +129,7 @@ pub async fn introduce(
     own: &Own,
     ids: &[u128],
     member: &str,
-    attach: &Attach,
+    attach: &AttachRequest,
 ) -> Result<(TlsStream<TcpStream>, Hello), End> {
     let refused = |error: &dyn std::fmt::Display| End::Refused(error.to_string());
     let identity = Identity::new(&own.cluster, member).map_err(|error| refused(&error))?;

@@ -28,7 +28,7 @@ const ALONE: Span = Span::from_secs(5);
 
 /// What a member has sent since it has accepted this observer.
 #[derive(Debug)]
-struct Source {
+struct MemberNews {
     incarnation: u128,
     /// The last heartbeat of its leader, with the number of that news.
     leader: Option<(u64, Envelope)>,
@@ -45,7 +45,7 @@ pub struct Merged {
     is_heard: bool,
     /// The cluster has made this node a member.
     is_listed: bool,
-    sources: BTreeMap<String, Source>,
+    sources: BTreeMap<String, MemberNews>,
     /// The member whose view of the others counts.
     viewer: Option<String>,
     /// The loss of the last one, if no other has reported the connected members yet, and when the
@@ -117,7 +117,7 @@ impl Merged {
 
     /// Handles that a member has accepted this observer.
     pub fn attached(&mut self, member: &str, incarnation: u128) -> PeerEvent {
-        let source = Source { incarnation, leader: None, presence: None };
+        let source = MemberNews { incarnation, leader: None, presence: None };
         self.sources.insert(member.to_owned(), source);
         self.is_listed = false;
         self.late.take_if(|late| is_lost(&late.1, member));
@@ -139,7 +139,7 @@ impl Merged {
             return vec![lost];
         }
         let other = self.sources.iter().find(|(_, source)| source.presence.is_some());
-        let Some((name, Source { incarnation, presence: Some(presence), .. })) = other else {
+        let Some((name, MemberNews { incarnation, presence: Some(presence), .. })) = other else {
             (self.viewer, self.late) = (None, Some((now.plus(ALONE), lost)));
             return Vec::new();
         };

@@ -31,11 +31,11 @@ const SOON: Span = Span::from_millis(100);
 
 /// What the status shows.
 #[derive(Debug, Default)]
-pub struct Following(Mutex<Shown>);
+pub struct Following(Mutex<Attachments>);
 
 /// The members to which this observer is attached, and why the last attempt has failed.
 #[derive(Debug, Default, Clone)]
-struct Shown {
+struct Attachments {
     to: Vec<String>,
     trouble: Option<String>,
 }
@@ -57,7 +57,7 @@ impl Following {
         Some(Alarm { level: Level::Degraded, text })
     }
 
-    fn lock(&self) -> MutexGuard<'_, Shown> {
+    fn lock(&self) -> MutexGuard<'_, Attachments> {
         // A panic aborts the process, so the data behind this lock is always consistent.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -70,14 +70,14 @@ pub struct Follower {
     shown: Arc<Following>,
     places: Places,
     merged: Merged,
-    links: BTreeMap<String, Connection>,
+    links: BTreeMap<String, MemberConnection>,
     inbox: mpsc::Receiver<(String, Heard)>,
     outbox: mpsc::Sender<(String, Heard)>,
     next_beat: Moment,
     trouble: Option<String>,
 }
 
-struct Connection {
+struct MemberConnection {
     task: AbortHandle,
     report: watch::Sender<Report>,
 }
@@ -151,7 +151,7 @@ impl Follower {
             heard: self.outbox.clone(),
         };
         let task = tokio::spawn(link.run()).abort_handle();
-        self.links.insert(member, Connection { task, report });
+        self.links.insert(member, MemberConnection { task, report });
     }
 
     async fn take(&mut self, member: &str, heard: Heard) {
@@ -218,7 +218,7 @@ impl Follower {
         if let Some(why) = trouble.as_ref().filter(|_| to.is_empty() && !is_known) {
             warn!(message_id = journal::DETACHED, "attached to no member of the cluster: {why}");
         }
-        *shown = Shown { to, trouble };
+        *shown = Attachments { to, trouble };
         drop(shown);
         self.report();
     }

@@ -42,7 +42,7 @@ pub(super) struct UrgentStop<'s> {
     again_at: Instant,
     /// Processes that have got SIGTERM. Some end at once when they get it twice.
     asked: BTreeSet<UnitProcess>,
-    search: Search,
+    search: FileSearch,
     /// Services that a kill would not end, see [`Processes::only_stop`].
     ///
     /// [`Processes::only_stop`]: crate::executor::followers::processes::Processes::only_stop
@@ -51,7 +51,7 @@ pub(super) struct UrgentStop<'s> {
 
 /// The search in the unit files for units that are not recorded. It runs on a thread, because a
 /// disk may not answer.
-enum Search {
+enum FileSearch {
     NotBegun,
     Runs(Receiver<Result<Parts, String>>),
     /// It has ended, or an answer of systemd has made it needless.
@@ -73,7 +73,7 @@ impl<'s> UrgentStop<'s> {
             ordered: BTreeSet::new(),
             again_at: kill_at,
             asked: BTreeSet::new(),
-            search: Search::NotBegun,
+            search: FileSearch::NotBegun,
             only_stop: stop.processes.only_stop(&stop.followers),
             stop,
         }
@@ -111,7 +111,7 @@ impl<'s> UrgentStop<'s> {
 
     /// Takes an answer, and has systemd stop the units that are new in it.
     fn learn(&mut self, answer: Answer) {
-        (self.stop.followers, self.search) = (answer.followers, Search::Over);
+        (self.stop.followers, self.search) = (answer.followers, FileSearch::Over);
         if self.ordered.is_empty() && !self.stop.has_nothing_to_stop(&answer.properties) {
             self.stop.add_instances();
             self.active = self.stop.followers.units();
@@ -134,22 +134,22 @@ impl<'s> UrgentStop<'s> {
     /// Begins the search when systemd turns out to be busy, and takes its result.
     fn search_files(&mut self) {
         match &self.search {
-            Search::NotBegun if !self.systemd.works() => {
+            FileSearch::NotBegun if !self.systemd.works() => {
                 let (parts_of, target) = (self.stop.parts_of, self.stop.target.to_owned());
-                self.search = Search::Runs(on_thread(move || Ok(parts_of(&target))));
+                self.search = FileSearch::Runs(on_thread(move || Ok(parts_of(&target))));
             }
-            Search::Runs(search) => {
+            FileSearch::Runs(search) => {
                 match result_of(search) {
                     Some(Ok(parts)) => {
-                        self.search = Search::Over;
+                        self.search = FileSearch::Over;
                         self.add_active(&parts);
                     }
                     // There was no thread for it.
-                    Some(Err(_)) => self.search = Search::NotBegun,
+                    Some(Err(_)) => self.search = FileSearch::NotBegun,
                     None => {}
                 }
             }
-            Search::NotBegun | Search::Over => {}
+            FileSearch::NotBegun | FileSearch::Over => {}
         }
     }
 
@@ -205,7 +205,7 @@ impl<'s> UrgentStop<'s> {
 
     /// Returns whether systemd or the files have told which units follow the boss.
     fn knows_all(&self) -> bool {
-        matches!(self.search, Search::Over)
+        matches!(self.search, FileSearch::Over)
     }
 
     fn why_not(&self, running: &[UnitProcess]) -> String {

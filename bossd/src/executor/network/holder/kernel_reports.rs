@@ -8,7 +8,7 @@ use tracing::info;
 
 use super::{Holder, LeftAddresses, Listed, Spot, is_same, spot_of};
 use crate::config::VirtualIp;
-use crate::executor::network::boss_address::{BossAddress, Refusal};
+use crate::executor::network::boss_address::{BossAddress, KernelRefusal};
 use crate::executor::network::message::{FoundAddress, Interface, Message};
 
 impl Holder {
@@ -35,7 +35,7 @@ impl Holder {
             }
             Err(errno) => {
                 let why = format!("cannot remove {address} from {name}: {}", why(errno, address));
-                self.ours.insert(spot, Some(Refusal::new(now, why)));
+                self.ours.insert(spot, Some(KernelRefusal::new(now, why)));
             }
         }
     }

@@ -26,8 +26,8 @@ pub(super) struct WatchedFile {
     /// `None` if the system provides none. Then the file is read now and then.
     events: Option<Events>,
     /// Where the events come from.
-    place: Option<Place>,
-    reading: OnThread<(Option<Place>, Look)>,
+    place: Option<WatchedPlace>,
+    reading: OnThread<(Option<WatchedPlace>, Look)>,
     /// The time until the next look without an event.
     again: Span,
 }
@@ -39,7 +39,7 @@ struct Events {
 
 /// A watched directory, and the name in it that leads to the file.
 #[derive(Debug, Clone)]
-struct Place {
+struct WatchedPlace {
     watch: WatchDescriptor,
     name: OsString,
 }
@@ -100,7 +100,7 @@ impl Events {
     }
 }
 
-fn is_about(event: &InotifyEvent, place: Option<&Place>) -> bool {
+fn is_about(event: &InotifyEvent, place: Option<&WatchedPlace>) -> bool {
     let Some(place) = place else { return true };
     // An event without a name is about the directory itself.
     let is_name = event.name.as_ref().is_none_or(|name| *name == place.name);
@@ -108,7 +108,7 @@ fn is_about(event: &InotifyEvent, place: Option<&Place>) -> bool {
 }
 
 /// Watches the directory of the file, or the nearest one above it that exists.
-fn watch(inotify: &Inotify, path: &Path, before: Option<&Place>) -> Option<Place> {
+fn watch(inotify: &Inotify, path: &Path, before: Option<&WatchedPlace>) -> Option<WatchedPlace> {
     let events = AddWatchFlags::IN_CREATE
         | AddWatchFlags::IN_DELETE
         | AddWatchFlags::IN_MOVE
@@ -124,7 +124,7 @@ fn watch(inotify: &Inotify, path: &Path, before: Option<&Place>) -> Option<Place
             if let Some(before) = before.filter(|before| before.watch != watch) {
                 let _ = inotify.rm_watch(before.watch);
             }
-            return Some(Place { watch, name: below?.to_owned() });
+            return Some(WatchedPlace { watch, name: below?.to_owned() });
         }
         below = directory.file_name();
     }

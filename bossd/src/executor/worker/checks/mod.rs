@@ -23,7 +23,7 @@ use super::run::{News, Work};
 use crate::clock;
 use crate::config::{CheckConfig, CheckKind, Config};
 use crate::executor::runner::tree::Spared;
-use unit::Systemd;
+use unit::UnitConnection;
 use verdict::CheckVerdict;
 
 /// What one look has seen: a success, with the last line of the program's output, or what is wrong.
@@ -40,7 +40,7 @@ struct Checks {
     news: News,
     spared: Spared,
     /// One connection for all units.
-    systemd: Rc<Systemd>,
+    systemd: Rc<UnitConnection>,
     running: Vec<RunningCheck>,
 }
 
@@ -60,7 +60,7 @@ trait CheckSource {
 }
 
 /// Tells the executor what the looks mean.
-struct Reporter {
+struct CheckReporter {
     verdict: CheckVerdict,
     news: News,
 }
@@ -94,7 +94,7 @@ impl Checks {
     ) -> RunningCheck {
         let (wanted, mut stop) = watch::channel(());
         let verdict = CheckVerdict::new(check, clock::wall_s());
-        let reporter = Reporter { verdict, news: self.news.clone() };
+        let reporter = CheckReporter { verdict, news: self.news.clone() };
         let (check, config) = (check.clone(), config.clone());
         let (spared, systemd) = (self.spared.clone(), self.systemd.clone());
         let running = check.clone();
@@ -117,10 +117,10 @@ impl Checks {
     }
 }
 
-async fn watch_events(check: &CheckConfig, systemd: Rc<Systemd>, reporter: Reporter) {
+async fn watch_events(check: &CheckConfig, systemd: Rc<UnitConnection>, reporter: CheckReporter) {
     let every = check.interval;
     match &check.kind {
-        CheckKind::Process(name) => attend(process::Processes::new(name, every), reporter).await,
+        CheckKind::Process(name) => attend(process::ProcessCheck::new(name, every), reporter).await,
         CheckKind::Unit(name) => attend(unit::Unit::new(name, systemd), reporter).await,
         CheckKind::File(path) => attend(file::WatchedFile::new(path, every), reporter).await,
         CheckKind::Run(_) | CheckKind::Interface(_) => {}
@@ -128,7 +128,7 @@ async fn watch_events(check: &CheckConfig, systemd: Rc<Systemd>, reporter: Repor
 }
 
 /// Looks after each event, and again while the state is in doubt.
-async fn attend(mut subject: impl CheckSource, mut reporter: Reporter) {
+async fn attend(mut subject: impl CheckSource, mut reporter: CheckReporter) {
     loop {
         let look = subject.look().await;
         reporter.take_event(look);
@@ -153,7 +153,7 @@ async fn stopped(stop: &mut watch::Receiver<()>) {
     while stop.changed().await.is_ok() {}
 }
 
-impl Reporter {
+impl CheckReporter {
     fn take(&mut self, look: Look) {
         let told = self.verdict.take(look, clock::wall_s());
         self.tell(told);

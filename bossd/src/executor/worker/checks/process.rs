@@ -21,7 +21,7 @@ use crate::clock;
 use crate::executor::runner::tree::Watched;
 use events::{Listener, ProcessEvents};
 
-pub(super) struct Processes {
+pub(super) struct ProcessCheck {
     name: String,
     interval: Span,
     /// Tell the ends of the processes that were found last, the oldest first.
@@ -43,7 +43,7 @@ struct NamedProcesses {
     descriptors: Vec<OwnedFd>,
 }
 
-impl Processes {
+impl ProcessCheck {
     pub(super) fn new(name: &str, interval: Span) -> Self {
         Self {
             name: name.to_owned(),
@@ -57,7 +57,7 @@ impl Processes {
     }
 }
 
-impl CheckSource for Processes {
+impl CheckSource for ProcessCheck {
     async fn look(&mut self) -> Look {
         if !self.alive.is_empty() {
             return Ok(None);
@@ -97,7 +97,7 @@ impl CheckSource for Processes {
     }
 }
 
-impl Processes {
+impl ProcessCheck {
     /// Waits until a process may have the name, or until it is time to search for one.
     async fn start(&mut self) {
         if let Some(events) = &mut self.events {
@@ -215,7 +215,7 @@ mod tests {
     #[tokio::test]
     async fn the_end_of_the_last_process_is_an_event() {
         let name = format!("boss-{}", std::process::id());
-        let mut processes = Processes::new(&name, Span::from_millis(100));
+        let mut processes = ProcessCheck::new(&name, Span::from_millis(100));
         let missing = Err(format!("there is no process {name}"));
         assert_eq!(processes.look().await, missing);
         // A process may change its own name.
@@ -251,7 +251,7 @@ mod tests {
     /// Starts a process, which must be found.
     async fn starts(kind: &str, interval: Span, has_events: bool) {
         let name = format!("{kind}-{}", std::process::id());
-        let mut processes = Processes::new(&name, interval);
+        let mut processes = ProcessCheck::new(&name, interval);
         processes.has_events = has_events;
         assert_eq!(processes.look().await, Err(format!("there is no process {name}")));
         assert_eq!(processes.events.is_some(), has_events);

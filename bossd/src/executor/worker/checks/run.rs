@@ -5,8 +5,8 @@ use election::{Moment, Span};
 use tokio::sync::watch;
 
 use super::super::pause;
-use super::super::program::{self, Cut, Run, WorkerProgram};
-use super::{Look, Reporter, stopped};
+use super::super::program::{self, Interruption, Run, WorkerProgram};
+use super::{CheckReporter, Look, stopped};
 use crate::clock;
 use crate::config::{CheckConfig, Config};
 use crate::executor::runner::tree::{Spared, Watched};
@@ -31,7 +31,7 @@ pub(super) async fn repeat(
     program: &WorkerProgram,
     check: &CheckConfig,
     spared: &Spared,
-    mut reporter: Reporter,
+    mut reporter: CheckReporter,
     mut stop: watch::Receiver<()>,
 ) {
     // Processes of the last run that the kernel holds. More of them would not help.
@@ -42,8 +42,8 @@ pub(super) async fn repeat(
         let look = if held.is_empty() {
             let cut = async {
                 tokio::select! {
-                    () = stopped(&mut stop) => Cut::Stop,
-                    () = pause(check.timeout) => Cut::Timeout(check.timeout),
+                    () = stopped(&mut stop) => Interruption::Stop,
+                    () = pause(check.timeout) => Interruption::Timeout(check.timeout),
                 }
             };
             let run = program::run(program, spared, cut).await;

@@ -11,7 +11,7 @@ use crate::systemd::active::ActiveState;
 use crate::systemd::bus::{Bus, BusError, within};
 
 /// The connection of all units.
-pub(super) struct Systemd {
+pub(super) struct UnitConnection {
     bus: Bus,
     /// Only one check connects at a time, and the others use the same connection.
     connects: Mutex<()>,
@@ -19,18 +19,18 @@ pub(super) struct Systemd {
 
 pub(super) struct Unit {
     name: String,
-    systemd: Rc<Systemd>,
+    systemd: Rc<UnitConnection>,
     /// `None` until systemd has answered.
     active: Option<ActiveState>,
 }
 
-impl Default for Systemd {
+impl Default for UnitConnection {
     fn default() -> Self {
         Self { bus: Bus::of_units(), connects: Mutex::default() }
     }
 }
 
-impl Systemd {
+impl UnitConnection {
     async fn watch(&self, unit: &str) -> Result<ActiveState, BusError> {
         let connection = {
             let _turn = self.connects.lock().await;
@@ -46,7 +46,7 @@ impl Systemd {
 }
 
 impl Unit {
-    pub(super) fn new(name: &str, systemd: Rc<Systemd>) -> Self {
+    pub(super) fn new(name: &str, systemd: Rc<UnitConnection>) -> Self {
         Self { name: name.to_owned(), systemd, active: None }
     }
 }

@@ -17,7 +17,7 @@ fn shell(script: &str) -> WorkerProgram {
     }
 }
 
-async fn ended(script: &str, cut: impl Future<Output = Cut>) -> Run {
+async fn ended(script: &str, cut: impl Future<Output = Interruption>) -> Run {
     run(&shell(script), &Spared::default(), cut).await
 }
 
@@ -36,7 +36,7 @@ async fn a_program_that_hangs_floods_or_does_not_exist_is_named() {
     let limit = Span::from_millis(50);
     let soon = async {
         let _ = clock::pause(limit).await;
-        Cut::Timeout(limit)
+        Interruption::Timeout(limit)
     };
     let run = ended("exec sleep 600", soon).await;
     // On a busy host, the start alone may take as long.

@@ -11,7 +11,7 @@ use tracing::{info, warn};
 
 use super::TaskContext;
 use super::output::RunFollower;
-use super::schedule::{News, Next, Schedule, StopManner};
+use super::schedule::{News, Schedule, StopManner, TaskStep};
 use crate::clock;
 use crate::executor::runner::tree::orphans::ProgramTree;
 use crate::executor::runner::tree::{Spared, Watched};
@@ -60,16 +60,16 @@ impl Job {
         loop {
             let next = news.borrow_and_update().next();
             match next {
-                Next::Run => self.run(&shared).await,
-                Next::RunAt(at) if at.over_when_either(clock::now()) => self.run(&shared).await,
-                Next::RunAt(at) => {
+                TaskStep::Run => self.run(&shared).await,
+                TaskStep::RunAt(at) if at.over_when_either(clock::now()) => self.run(&shared).await,
+                TaskStep::RunAt(at) => {
                     let left = at.left_until_either(clock::now());
                     tokio::select! {
                         _ = news.changed() => {}
                         () = pause(left) => {}
                     }
                 }
-                Next::Wait => drop(news.changed().await),
+                TaskStep::Wait => drop(news.changed().await),
             }
         }
     }

@@ -8,7 +8,7 @@ use election::{Moment, Span};
 use super::job::Job;
 use crate::clock;
 use crate::executor::runner::unit_name;
-use crate::executor::worker::program::Follower;
+use crate::executor::worker::program::ProgramWatcher;
 use crate::logging::HOOK_OUTPUT;
 
 #[derive(Debug)]
@@ -41,7 +41,7 @@ impl RunFollower {
     }
 }
 
-impl Follower for RunFollower {
+impl ProgramWatcher for RunFollower {
     fn started(&self, pid: u32) {
         self.job.update(|schedule| schedule.set_main(pid));
     }

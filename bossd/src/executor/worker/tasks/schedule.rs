@@ -62,7 +62,7 @@ struct LastRun {
 
 /// What a task does next.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Next {
+pub(super) enum TaskStep {
     Run,
     RunAt(Moment),
     /// Nothing, until something changes.
@@ -190,14 +190,14 @@ impl Schedule {
     }
 
     /// Returns what to do while the task does not run.
-    pub(super) fn next(&self) -> Next {
+    pub(super) fn next(&self) -> TaskStep {
         match (self.ended, self.every()) {
-            _ if !self.is_on() => Next::Wait,
-            _ if self.is_wanted => Next::Run,
-            _ if self.change.paused => Next::Wait,
-            (None, _) => Next::Run,
-            (Some(ended), Some(every)) => Next::RunAt(ended.plus(every)),
-            (Some(_), None) => Next::Wait,
+            _ if !self.is_on() => TaskStep::Wait,
+            _ if self.is_wanted => TaskStep::Run,
+            _ if self.change.paused => TaskStep::Wait,
+            (None, _) => TaskStep::Run,
+            (Some(ended), Some(every)) => TaskStep::RunAt(ended.plus(every)),
+            (Some(_), None) => TaskStep::Wait,
         }
     }
 
@@ -318,8 +318,8 @@ impl Schedule {
             _ if self.is_running() => TaskState::Running,
             _ if self.change.paused => TaskState::Paused,
             _ if !self.is_on() => TaskState::Off,
-            Next::Wait => TaskState::Done,
-            Next::Run | Next::RunAt(_) => TaskState::Waiting,
+            TaskStep::Wait => TaskState::Done,
+            TaskStep::Run | TaskStep::RunAt(_) => TaskState::Waiting,
         }
     }
 }

@@ -33,15 +33,15 @@ pub(super) struct Listener(Socket);
 struct Numbers(BTreeMap<u32, u32>);
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Event {
+struct ProcessEvent {
     processor: u32,
     /// Each processor counts its own events.
     number: u32,
-    what: What,
+    what: ProcessChange,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum What {
+enum ProcessChange {
     /// The answer to a request, of any program. The error is 0 if it has succeeded.
     Answer {
         to: u32,
@@ -67,7 +67,7 @@ pub(super) fn listen() -> io::Result<Listener> {
     // The kernel answers before it returns from the call, but not in a container.
     let events = listener.receive().unwrap_or_default();
     let answer = events.into_iter().find_map(|event| match event.what {
-        What::Answer { to, error } if to == own => Some(error),
+        ProcessChange::Answer { to, error } if to == own => Some(error),
         _ => None,
     });
     match answer {
@@ -94,8 +94,8 @@ impl ProcessEvents {
             return Err(Errno::ENOBUFS.into());
         }
         let names = events.into_iter().filter_map(|event| match event.what {
-            What::Name(process) => Some(process),
-            What::Answer { .. } | What::Other => None,
+            ProcessChange::Name(process) => Some(process),
+            ProcessChange::Answer { .. } | ProcessChange::Other => None,
         });
         Ok(names.collect())
     }
@@ -103,7 +103,7 @@ impl ProcessEvents {
 
 impl Numbers {
     /// Returns whether no event of its processor was lost before this one.
-    fn follows(&mut self, event: &Event) -> bool {
+    fn follows(&mut self, event: &ProcessEvent) -> bool {
         let before = self.0.insert(event.processor, event.number);
         before.is_none_or(|before| before.wrapping_add(1) == event.number)
     }
@@ -111,7 +111,7 @@ impl Numbers {
 
 impl Listener {
     /// Returns the events that have arrived. Fails with `WouldBlock` if there are none.
-    fn receive(&self) -> io::Result<Vec<Event>> {
+    fn receive(&self) -> io::Result<Vec<ProcessEvent>> {
         let mut events = Vec::new();
         let mut datagram = [0; LONGEST];
         while events.len() < MOST {
@@ -151,7 +151,7 @@ fn request(number: u32, order: u32) -> Vec<u8> {
 }
 
 /// Reads the event in a datagram, which has the same headers.
-fn read(datagram: &[u8]) -> Option<Event> {
+fn read(datagram: &[u8]) -> Option<ProcessEvent> {
     let (words, _) = datagram.as_chunks::<4>();
     let words: Vec<u32> = words.iter().map(|word| u32::from_ne_bytes(*word)).collect();
     let message = words.get(HEADER..)?;
@@ -163,18 +163,22 @@ fn read(datagram: &[u8]) -> Option<Event> {
     let [kind, processor, _, _, first, second, third, fourth, ..] = *event else { return None };
     // Each thread has a name. That of the first one is the name of the process.
     let name = |thread: u32, process: u32| {
-        if thread == process { What::Name(process.cast_signed()) } else { What::Other }
+        if thread == process {
+            ProcessChange::Name(process.cast_signed())
+        } else {
+            ProcessChange::Other
+        }
     };
     let what = match kind {
         libc::PROC_EVENT_NONE => {
-            What::Answer { to: answered.wrapping_sub(1), error: first.cast_signed() }
+            ProcessChange::Answer { to: answered.wrapping_sub(1), error: first.cast_signed() }
         }
         // The first two are the parent, whose name the new process has.
         libc::PROC_EVENT_FORK => name(third, fourth),
         libc::PROC_EVENT_EXEC | libc::PROC_EVENT_COMM => name(first, second),
-        _ => What::Other,
+        _ => ProcessChange::Other,
     };
-    Some(Event { processor, number, what })
+    Some(ProcessEvent { processor, number, what })
 }
 
 /// The length of the request and that of the order in it.
@@ -217,15 +221,15 @@ mod tests {
     #[test]
     fn an_event_names_the_process_that_may_have_another_name() {
         for (kind, data, what) in [
-            (libc::PROC_EVENT_FORK, [1, 1, 7, 7], What::Name(7)),
-            (libc::PROC_EVENT_FORK, [7, 7, 8, 7], What::Other),
-            (libc::PROC_EVENT_EXEC, [7, 7, 0, 0], What::Name(7)),
-            (libc::PROC_EVENT_COMM, [7, 7, 0, 0], What::Name(7)),
-            (libc::PROC_EVENT_COMM, [8, 7, 0, 0], What::Other),
-            (libc::PROC_EVENT_EXIT, [7, 7, 0, 0], What::Other),
-            (libc::PROC_EVENT_NONE, [1, 0, 0, 0], What::Answer { to: 7, error: 1 }),
+            (libc::PROC_EVENT_FORK, [1, 1, 7, 7], ProcessChange::Name(7)),
+            (libc::PROC_EVENT_FORK, [7, 7, 8, 7], ProcessChange::Other),
+            (libc::PROC_EVENT_EXEC, [7, 7, 0, 0], ProcessChange::Name(7)),
+            (libc::PROC_EVENT_COMM, [7, 7, 0, 0], ProcessChange::Name(7)),
+            (libc::PROC_EVENT_COMM, [8, 7, 0, 0], ProcessChange::Other),
+            (libc::PROC_EVENT_EXIT, [7, 7, 0, 0], ProcessChange::Other),
+            (libc::PROC_EVENT_NONE, [1, 0, 0, 0], ProcessChange::Answer { to: 7, error: 1 }),
         ] {
-            let event = Event { processor: 1, number: 500, what };
+            let event = ProcessEvent { processor: 1, number: 500, what };
             assert_eq!(read(&datagram(libc::CN_IDX_PROC, kind, data)), Some(event));
         }
     }
@@ -251,7 +255,7 @@ mod tests {
             (1, 0, true),
             (0, 11, true),
         ] {
-            let event = Event { processor, number, what: What::Other };
+            let event = ProcessEvent { processor, number, what: ProcessChange::Other };
             assert_eq!(numbers.follows(&event), follows, "{event:?}");
         }
     }
