@@ -3,7 +3,7 @@
 
 use super::mutants::Mutant;
 use super::state::{
-    Budget, Document, Holder, Life, Name, Purpose, Record, Request, Server, Stage, State, Tie,
+    Budget, Document, Holder, Name, Purpose, Record, Request, Server, Stage, State, Tie,
 };
 use crate::worlds::Tier;
 
