@@ -2,8 +2,7 @@
 //! `tests/run` calls this while the compiler works, because much of it is a wait for downloads.
 
 fn main() {
-    // The tests report it again, and are skipped.
     if let Err(why) = systemd::tree() {
-        println!("{why}");
+        println!("SKIPPED host-trees: {why}");
     }
 }
