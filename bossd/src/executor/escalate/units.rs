@@ -69,7 +69,7 @@ impl UnitStop {
     /// Stops the units in order, and kills what is left at `kill_at`.
     fn carry_out(mut self, mut kill_at: Moment) -> Result<Vec<String>, String> {
         let answer_by = answer_by(&self.followers, clock::now(), self.limit).earliest(kill_at);
-        let asked = self.until(answer_by).ask(&mut self.followers, &[]);
+        let asked = self.until(answer_by).ask_first(&mut self.followers);
         if asked.is_err() && answer_by.over_when_either(clock::now()) {
             kill_at = answer_by;
         }

@@ -81,8 +81,13 @@ impl Dialog {
             return;
         }
         let (systemd, mut followers) = (self.systemd.clone(), followers.clone());
+        let is_first = !self.is_there;
         let answer = on_thread(move || {
-            let properties = systemd.ask(&mut followers, &[]);
+            let properties = if is_first {
+                systemd.ask_first(&mut followers)
+            } else {
+                systemd.ask(&mut followers, &[])
+            };
             properties.map(|properties| Answer { followers, properties })
         });
         self.question = Some((Instant::now(), answer));

@@ -7,11 +7,12 @@ mod urgent;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use super::links::{Parts, may_be_followed, parts_of};
+use super::links::may_be_followed;
 use super::mounts::Mounts;
 use super::processes::{Processes, UnitProcess, describe};
 use super::start::{start, start_again};
 use super::systemctl::Systemctl;
+use super::unit_files;
 use super::units::{Followers, UnitProperties, has_ended};
 use crate::executor::record::Record;
 use crate::executor::runner::tree::Spared;
@@ -43,7 +44,7 @@ pub fn run(target: &str, event: &str) -> u8 {
                 followers,
                 urgent,
                 may_be_followed,
-                parts_of,
+                by_files: unit_files::followers_of,
             };
             stop.carry_out(limit)
         }
@@ -59,6 +60,9 @@ pub fn run(target: &str, event: &str) -> u8 {
     }
 }
 
+/// Returns the units that follow a target, without asking systemd.
+type ByFiles = fn(&str) -> Result<Vec<String>, String>;
+
 /// The demote: stops all units that follow the boss.
 struct Stop<'s> {
     systemd: Systemctl,
@@ -69,8 +73,7 @@ struct Stop<'s> {
     urgent: bool,
     /// Returns whether any unit may follow the target, without asking systemd.
     may_be_followed: fn(&str) -> bool,
-    /// Returns the units that are part of the target, without asking systemd.
-    parts_of: fn(&str) -> Parts,
+    by_files: ByFiles,
 }
 
 impl Stop<'_> {

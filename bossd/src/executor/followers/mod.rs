@@ -15,6 +15,7 @@ pub(super) mod processes;
 mod reign;
 mod start;
 pub(super) mod systemctl;
+mod unit_files;
 pub(super) mod units;
 mod verdict;
 

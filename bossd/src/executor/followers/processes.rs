@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use nix::unistd::{Pid, getsid};
 
 use super::units::Followers;
 use crate::executor::runner::cgroup::ManagerGroups;
@@ -72,12 +72,17 @@ impl Processes {
 }
 
 impl UnitProcess {
-    /// Returns whether the process runs and is no stop command: systemd sets `SERVICE_RESULT` only
-    /// for `ExecStop=` and `ExecStopPost=`.
+    /// Returns whether the process runs and belongs to no stop command. systemd gives each command a
+    /// session, and sets `SERVICE_RESULT` only for `ExecStop=` and `ExecStopPost=`.
     fn does_the_job(&self) -> bool {
+        let read =
+            |pid: i32, file| std::fs::read(format!("/proc/{pid}/{file}")).unwrap_or_default();
         let is_mark = |variable: &[u8]| variable.starts_with(b"SERVICE_RESULT=");
-        let environment = std::fs::read(format!("/proc/{}/environ", self.pid)).unwrap_or_default();
-        !environment.split(|byte| *byte == 0).any(is_mark) && Watched::of(self.pid).is_some()
+        let is_marked = |pid| read(pid, "environ").split(|byte| *byte == 0).any(is_mark);
+        let Ok(session) = getsid(Some(Pid::from_raw(self.pid))) else { return false };
+        // A process that starts or ends has no arguments, or the name that systemd gives it meanwhile.
+        let has_program = || read(self.pid, "cmdline").first().is_some_and(|first| *first != b'(');
+        has_program() && !is_marked(self.pid) && !is_marked(session.as_raw()) && has_program()
     }
 
     /// Asks the process to end in order, as systemd does.
@@ -141,6 +146,10 @@ pub(super) mod tests {
     /// Starts this command in this unit.
     pub(in super::super) fn started(proc: &Path, unit: &str, command: &mut Command) -> Child {
         let child = command.spawn().expect("a program");
+        // The kernel shows the arguments a moment after the start.
+        while fs::read(format!("/proc/{}/cmdline", child.id())).is_ok_and(|it| it.is_empty()) {
+            std::thread::yield_now();
+        }
         let at = proc.join(child.id().to_string());
         fs::create_dir_all(&at).expect("writable");
         fs::write(at.join("cgroup"), format!("0::/system.slice/{unit}\n")).expect("writable");

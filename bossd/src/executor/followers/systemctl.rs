@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
 
-use super::units::{ASKED, Followers, UnitProperties};
+use super::units::{ASKED, Followers, UnitProperties, has_ended};
 use crate::executor::runner::tree::Spared;
 
 /// Calls systemctl.
@@ -87,6 +87,16 @@ impl Systemctl {
             asking.hear(&answered("show", &self.run(&words, None)?)?)?;
         }
         Ok(asking.properties)
+    }
+
+    /// As [`ask`](Self::ask), for the first question of a demote. It also finds the services that
+    /// only their `ExecStop=` ends: a hook may have started one that is not recorded as such.
+    pub(crate) fn ask_first(&self, followers: &mut Followers) -> Result<UnitProperties, String> {
+        let properties = self.ask(followers, &["RemainAfterExit"])?;
+        let mut active = properties.clone();
+        active.retain(|_, about| about.get("ActiveState").is_none_or(|state| !has_ended(state)));
+        self.find_lasting(followers, &active);
+        Ok(properties)
     }
 
     /// Finds the services that are active without a process and have an `ExecStop=`: what they have

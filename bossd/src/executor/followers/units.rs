@@ -127,6 +127,14 @@ impl Followers {
         }
     }
 
+    /// Adds all that another source knows.
+    pub(super) fn merge(&mut self, other: Self) {
+        self.add(other.units.keys());
+        self.templates.extend(other.templates);
+        self.managers.extend(other.managers);
+        self.lasting.extend(other.lasting);
+    }
+
     /// Returns the units that have to be queried next. Units that start others come first: if one
     /// is reported inactive, no unit that was still active can have started it since.
     pub(crate) fn unasked(&self) -> Vec<String> {

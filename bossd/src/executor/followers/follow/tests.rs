@@ -45,7 +45,7 @@ const SECONDS: Duration = Duration::from_secs(4);
 struct Bench {
     home: tempfile::TempDir,
     may_be_followed: fn(&str) -> bool,
-    parts_of: fn(&str) -> Parts,
+    by_files: ByFiles,
 }
 
 impl Bench {
@@ -64,7 +64,7 @@ impl Bench {
         drop(pipe);
         assert!(writer.wait().expect("our child").success());
         fs::create_dir(home.path().join("proc")).expect("a directory");
-        let bench = Self { home, may_be_followed: |_| true, parts_of: |_| Parts::default() };
+        let bench = Self { home, may_be_followed: |_| true, by_files: |_| Ok(Vec::new()) };
         bench.write("boss.target", "active");
         bench.write("boss.target.more", of_target);
         bench
@@ -107,8 +107,8 @@ impl Bench {
         let followers = Followers::of("boss.target", &remembered);
         let processes = Processes::at(&self.path().join("proc"));
         let (systemd, mounts) = (self.systemd(), Mounts::of(self.path().join("mounts")));
-        let (target, may_be_followed, parts_of) =
-            ("boss.target", self.may_be_followed, self.parts_of);
+        let (target, may_be_followed, by_files) =
+            ("boss.target", self.may_be_followed, self.by_files);
         let stop = Stop {
             systemd,
             processes,
@@ -117,7 +117,7 @@ impl Bench {
             followers,
             urgent,
             may_be_followed,
-            parts_of,
+            by_files,
         };
         stop.carry_out(limit)
     }

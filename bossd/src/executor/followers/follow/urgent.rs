@@ -21,8 +21,6 @@ use std::time::{Duration, Instant};
 
 use super::{BETWEEN_LOOKS, Stop, left_of, part, why_not};
 use crate::executor::followers::dialog::{Answer, Dialog, on_thread, result_of};
-use crate::executor::followers::links::Parts;
-use crate::executor::followers::mounts::MountPoint;
 use crate::executor::followers::processes::UnitProcess;
 use crate::executor::followers::units::Followers;
 
@@ -53,7 +51,8 @@ pub(super) struct UrgentStop<'s> {
 /// disk may not answer.
 enum FileSearch {
     NotBegun,
-    Runs(Receiver<Result<Parts, String>>),
+    Runs(Receiver<Result<Vec<String>, String>>),
+    Failed(String),
     /// It has ended, or an answer of systemd has made it needless.
     Over,
 }
@@ -97,7 +96,9 @@ impl<'s> UrgentStop<'s> {
                 return Ok(());
             }
             self.end_processes(&running);
-            let is_hopeless = running.is_empty() && self.systemd.is_missing() && self.knows_all();
+            let is_hopeless = running.is_empty()
+                && self.systemd.is_missing()
+                && !matches!(self.search, FileSearch::Runs(_));
             if is_hopeless || left_of(self.end).is_zero() {
                 return Err(self.why_not(&running));
             }
@@ -111,7 +112,8 @@ impl<'s> UrgentStop<'s> {
 
     /// Takes an answer, and has systemd stop the units that are new in it.
     fn learn(&mut self, answer: Answer) {
-        (self.stop.followers, self.search) = (answer.followers, FileSearch::Over);
+        self.search = FileSearch::Over;
+        self.merge(answer.followers);
         if self.ordered.is_empty() && !self.stop.has_nothing_to_stop(&answer.properties) {
             self.stop.add_instances();
             self.active = self.stop.followers.units();
@@ -135,44 +137,39 @@ impl<'s> UrgentStop<'s> {
     fn search_files(&mut self) {
         match &self.search {
             FileSearch::NotBegun if !self.systemd.works() => {
-                let (parts_of, target) = (self.stop.parts_of, self.stop.target.to_owned());
-                self.search = FileSearch::Runs(on_thread(move || Ok(parts_of(&target))));
+                let (by_files, target) = (self.stop.by_files, self.stop.target.to_owned());
+                self.search = FileSearch::Runs(on_thread(move || by_files(&target)));
             }
-            FileSearch::Runs(search) => {
-                match result_of(search) {
-                    Some(Ok(parts)) => {
-                        self.search = FileSearch::Over;
-                        self.add_active(&parts);
+            FileSearch::Runs(search) => match result_of(search) {
+                Some(Ok(found)) => {
+                    self.search = FileSearch::Over;
+                    self.merge(Followers::of(self.stop.target, &found));
+                    self.active = self.stop.followers.units();
+                    let new = self.active.iter().filter(|unit| !self.ordered.contains(*unit));
+                    let new: Vec<_> = new.cloned().collect();
+                    if !new.is_empty() || self.ordered.is_empty() {
+                        self.order(new, false);
                     }
-                    // There was no thread for it.
-                    Some(Err(_)) => self.search = FileSearch::NotBegun,
-                    None => {}
                 }
-            }
-            FileSearch::NotBegun | FileSearch::Over => {}
+                Some(Err(why)) => self.search = FileSearch::Failed(why),
+                None => {}
+            },
+            FileSearch::NotBegun | FileSearch::Failed(_) | FileSearch::Over => {}
+        }
+        // Neither systemd nor the files have answered. systemd still stops the parts of the target.
+        if self.ordered.is_empty() && !self.knows_all() && Instant::now() >= self.kill_at {
+            self.order(Vec::new(), false);
         }
     }
 
-    /// Adds the parts that may be active and are not known yet, and has them stopped.
-    fn add_active(&mut self, parts: &Parts) {
-        let all = Followers::of(self.stop.target, &parts.units);
-        let is_new = |unit: &String| all.covers(unit) && !self.stop.followers.covers(unit);
-        let running = self.stop.processes.of(&all).into_iter().map(|process| process.unit);
-        let mut new: BTreeSet<_> = running.filter(is_new).collect();
-        new.extend(all.units().into_iter().filter(|it| MountPoint::of(it).is_some() && is_new(it)));
-        // Only systemd knows how to end what such a unit has set up.
-        let is_lasting = |unit: &&String| {
-            is_new(unit) && !new.contains(*unit) && SET_UP.iter().any(|kind| unit.ends_with(kind))
-        };
-        let lasting: Vec<_> = parts.started.iter().filter(is_lasting).cloned().collect();
-        new.extend(lasting.iter().cloned());
-        self.only_stop.extend(lasting.iter().cloned());
-        self.stop.followers.add(new.iter());
-        self.stop.followers.add_lasting(lasting);
-        self.active.extend(new.iter().cloned());
-        if !new.is_empty() || self.ordered.is_empty() {
-            self.order(new.into_iter().collect(), false);
+    /// Adds what systemd or the files tell.
+    fn merge(&mut self, found: Followers) {
+        let known = &mut self.stop.followers;
+        let is_new = |unit: &String| known.lasting().all(|lasting| lasting != unit);
+        if found.lasting().any(is_new) {
+            self.only_stop.extend(self.stop.processes.only_stop(&found).into_iter().filter(is_new));
         }
+        known.merge(found);
     }
 
     /// Has systemd stop units. It also `kills` them if their time is over, because it knows main
@@ -213,6 +210,10 @@ impl<'s> UrgentStop<'s> {
         if !running.is_empty() || self.knows_all() && !self.active.is_empty() {
             return why_not(&self.active, running, problem);
         }
+        let problem = match &self.search {
+            FileSearch::Failed(why) => Some(why.clone()),
+            _ => problem,
+        };
         let problem = problem.map(|why| format!(" ({why})")).unwrap_or_default();
         let target = self.stop.target;
         format!("the state of the units is unknown{problem}: see `systemctl status {target}`")
@@ -246,7 +247,5 @@ const BETWEEN_KILLS: Duration = Duration::from_millis(50);
 /// A killed process ends within one or two milliseconds. One that hangs in the kernel does not end
 /// at all.
 const KILLING: Duration = Duration::from_millis(20);
-/// Units of these types can be active without a process or a mount.
-const SET_UP: [&str; 2] = [".service", ".swap"];
 /// Units of other types have no processes, and systemctl refuses to kill them.
 const PROCESSES: [&str; 6] = [".service", ".scope", ".socket", ".mount", ".swap", ".slice"];

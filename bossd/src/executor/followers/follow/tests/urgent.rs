@@ -106,33 +106,44 @@ fn an_urgent_demote_does_not_ask_about_units_if_none_can_follow() {
     assert!(bench.lines("shown").is_empty(), "systemd may be busy");
 }
 
-fn parts(units: &[&str], started: &[&str]) -> Parts {
-    let owned = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect();
-    Parts { units: owned(units), started: owned(started) }
+fn owned(names: &[&str]) -> Vec<String> {
+    names.iter().map(|name| (*name).to_owned()).collect()
 }
 
 #[test]
 fn a_demote_with_a_busy_systemd_fails_if_the_files_leave_a_doubt() {
-    let hangs: fn(&str) -> Parts = |_| loop {
+    let hangs: ByFiles = |_| loop {
         std::thread::park();
     };
-    for (parts_of, wanted) in [
+    for (by_files, wanted) in [
         (hangs, "the state of the units is unknown"),
-        (|_| parts(&["nfs.service"], &["nfs.service"]), "nfs.service"),
-        (|_| parts(&["sda9.swap"], &["sda9.swap"]), "sda9.swap"),
-        (|_| parts(&["boss\\x2dtest-none.mount"], &[]), "none.mount"),
+        (|_| Err("a.service: I/O error".to_owned()), "unknown (a.service: I/O error)"),
+        (|_| Ok(owned(&["nfs.service", "nfs.service.lasts"])), "nfs.service"),
+        (|_| Ok(owned(&["boss\\x2dtest-none.mount"])), "none.mount"),
     ] {
-        let bench = Bench { parts_of, ..Bench::new("") };
+        let bench = Bench { by_files, ..Bench::new("") };
         // Nothing is mounted at this place, so it cannot be unmounted either.
         bench.write("mounts", "30 24 0:30 / /boss-test/none rw - tmpfs none rw");
         bench.keep_busy();
-        let why = bench.stop(&["a.service"], true, Duration::from_secs(1)).expect_err(wanted);
+        let why = bench.stop(&[], true, Duration::from_secs(2)).expect_err(wanted);
         assert!(why.contains(wanted), "{why}");
+        while bench.lines("log").is_empty() {
+            std::thread::yield_now();
+        }
+        assert!(bench.lines("log")[0].starts_with("stop --no-block boss.target"));
     }
-    // Neither a part that was not started nor a unit that is no part stands in the way.
-    let bench = Bench { parts_of: |_| parts(&["nfs.service"], &["b.service"]), ..Bench::new("") };
-    bench.keep_busy();
-    assert_eq!(bench.stop(&[], true, SECONDS), Ok(()));
+}
+
+#[test]
+fn the_stop_command_of_a_service_that_is_not_recorded_is_not_killed() {
+    let bench = Bench::new("ConsistsOf=compose.service");
+    bench.write("compose.service", "deactivating");
+    bench.write("compose.service.more", "RemainAfterExit=yes\nExecStop={ path=docker }");
+    bench.write("kill", "echo failed >\"$at/compose.service\"");
+    let mut down = stop_command_of(&bench.path().join("proc"), "compose.service");
+    bench.stop(&[], true, Duration::from_secs(2)).expect_err("it has not ended");
+    assert!(down.try_wait().expect("our child").is_none(), "the containers would run for ever");
+    down.kill().and_then(|()| down.wait()).expect("our child");
 }
 
 #[test]
@@ -154,7 +165,7 @@ fn the_stop_command_of_a_service_without_other_processes_is_not_killed() {
 #[test]
 fn a_service_that_is_not_recorded_ends_by_its_unit_file_if_systemd_is_busy() {
     for recorded in [&[][..], &["kept.service"][..]] {
-        let bench = Bench { parts_of: |_| parts(&["late.service"], &[]), ..Bench::new("") };
+        let bench = Bench { by_files: |_| Ok(owned(&["late.service"])), ..Bench::new("") };
         let (mut late, mut other) =
             (bench.process_of("late.service"), bench.process_of("b.service"));
         bench.keep_busy();

@@ -1,0 +1,210 @@
+//! Finds the units that follow a target in the files of systemd, for an urgent demote while systemd
+//! is busy. The files are turned into the properties that `systemctl show` would report, so that
+//! [`Followers`] applies the same rules to both.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
+
+use super::links::{PLACES, entries, with_drop_ins};
+use super::systemctl::Properties;
+use super::units::Followers;
+
+/// Returns the units that follow the target, as entries of the record, or why a file is unreadable.
+pub(super) fn followers_of(target: &str) -> Result<Vec<String>, String> {
+    UnitFiles::read(Path::new("/")).map(|files| files.followers_of(target))
+}
+
+/// The settings of all units.
+struct UnitFiles {
+    root: PathBuf,
+    /// By the name of the unit or template. Those of drop-ins come last.
+    settings: BTreeMap<String, Vec<Setting>>,
+}
+
+/// One of the [`KEYS`] with its value.
+type Setting = (&'static str, String);
+
+impl UnitFiles {
+    fn read(root: &Path) -> Result<Self, String> {
+        let (mut seen, mut files) = (BTreeSet::new(), BTreeMap::new());
+        for place in PLACES.map(|place| root.join(place)) {
+            for file in with_drop_ins(&place) {
+                let name = file.strip_prefix(&place).unwrap_or(&file).to_string_lossy();
+                // A file hides those of the same name in later places.
+                if !seen.insert(name.to_string()) {
+                    continue;
+                }
+                let (unit, drop_in) = name.split_once(".d/").unwrap_or((&name, ""));
+                if drop_in.is_empty() || file.extension().is_some_and(|kind| kind == "conf") {
+                    files.insert((unit.to_owned(), drop_in.to_owned()), settings_in(&file)?);
+                }
+            }
+        }
+        let mut settings: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for ((unit, _), of_file) in files {
+            settings.entry(unit).or_default().extend(of_file);
+        }
+        Ok(Self { root: root.to_owned(), settings })
+    }
+
+    fn followers_of(&self, target: &str) -> Vec<String> {
+        let instance = split(target).1;
+        let mut followers = Followers::of(target, &[]);
+        while let Some(unit) = followers.unasked().into_iter().next() {
+            followers.learn(&unit, &self.properties(&unit, instance));
+        }
+        let mut lasting = followers.units();
+        lasting.retain(|unit| self.lasts(unit) && self.is_started(unit));
+        followers.add_lasting(lasting);
+        let mut found = followers.to_remember();
+        found.retain(|unit| split(unit).2 != "swap" || self.is_started(unit));
+        found
+    }
+
+    /// `instance` is that of the target.
+    fn properties(&self, unit: &str, instance: &str) -> Properties {
+        let is_on = |key| if self.is_on(unit, key) { "yes" } else { "no" }.to_owned();
+        let needed = [self.words(unit, "Wants"), self.words(unit, "Requires"), self.linked(unit)];
+        let properties = [
+            ("ConsistsOf", self.parts(unit, instance).join(" ")),
+            ("PropagatesStopTo", self.words(unit, "PropagatesStopTo").join(" ")),
+            ("Wants", needed.concat().join(" ")),
+            ("Triggers", self.triggered(unit).unwrap_or_default()),
+            ("Accept", is_on("Accept")),
+            ("Delegate", is_on("Delegate")),
+            ("KillMode", self.words(unit, "KillMode").pop().unwrap_or_default()),
+        ];
+        properties.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
+    }
+
+    /// Returns the units that declare that they stop with `whole`. A template stands for all its
+    /// instances. If it names `whole` by `%i`, only the `instance` of the target counts, because the
+    /// others follow other clusters.
+    fn parts(&self, whole: &str, instance: &str) -> Vec<String> {
+        let is_part = |unit: &String| {
+            let mut wholes = ["PartOf", "StopPropagatedFrom"].into_iter();
+            wholes.any(|key| self.words(unit, key).iter().any(|name| name == whole))
+        };
+        let part = |unit: &String| {
+            [unit.clone(), unit.replace("@.", &format!("@{instance}."))].into_iter().find(is_part)
+        };
+        self.settings.keys().filter(|unit| is_unit(unit)).filter_map(part).collect()
+    }
+
+    /// Returns the units that were enabled for a target.
+    fn linked(&self, target: &str) -> Vec<String> {
+        let (name, instance, "target") = split(target) else { return Vec::new() };
+        let mut links = Vec::new();
+        for place in PLACES.map(|place| self.root.join(place)) {
+            for kind in ["wants", "requires"] {
+                links.extend(entries(&place.join(format!("{target}.{kind}"))));
+                if !instance.is_empty() {
+                    links.extend(entries(&place.join(format!("{name}@.target.{kind}"))));
+                }
+            }
+        }
+        let units = links.iter().filter_map(|link| link.file_name()?.to_str());
+        units.map(|unit| unit.replace("@.", &format!("@{instance}."))).collect()
+    }
+
+    /// Returns the unit that a timer, path or socket starts.
+    fn triggered(&self, unit: &str) -> Option<String> {
+        let (name, kind) = unit.rsplit_once('.')?;
+        let key = match kind {
+            "timer" | "path" => "Unit",
+            "socket" if !self.is_on(unit, "Accept") => "Service",
+            _ => return None,
+        };
+        self.words(unit, key).pop().or_else(|| Some(format!("{name}.service")))
+    }
+
+    /// Returns whether a service is active without a process, and has a command that ends it.
+    fn lasts(&self, unit: &str) -> bool {
+        let has = |key| !self.words(unit, key).is_empty();
+        self.is_on(unit, "RemainAfterExit") && (has("ExecStop") || has("ExecStopPost"))
+    }
+
+    /// Returns whether a unit has run a command, and has not ended since.
+    fn is_started(&self, unit: &str) -> bool {
+        self.root.join(format!("run/systemd/units/invocation:{unit}")).is_symlink()
+    }
+
+    fn is_on(&self, unit: &str, key: &str) -> bool {
+        let value = self.words(unit, key).pop().unwrap_or_default().to_lowercase();
+        !["", "0", "no", "n", "false", "f", "off"].contains(&value.as_str())
+    }
+
+    /// Returns the words that a unit and its template assign to a key.
+    fn words(&self, unit: &str, key: &str) -> Vec<String> {
+        let (name, instance, kind) = split(unit);
+        let template = (!instance.is_empty()).then(|| format!("{name}@.{kind}"));
+        let files = template.iter().map(String::as_str).chain([unit]);
+        let settings = files.filter_map(|file| self.settings.get(file)).flatten();
+        let values = settings.filter(|(name, _)| *name == key).map(|(_, value)| value);
+        let words = values.flat_map(|value| value.split_whitespace());
+        words.map(|word| word.replace("%i", instance)).collect()
+    }
+}
+
+/// Returns the name, the instance and the type of a unit.
+fn split(unit: &str) -> (&str, &str, &str) {
+    let (name, kind) = unit.rsplit_once('.').unwrap_or((unit, ""));
+    let (name, instance) = name.split_once('@').unwrap_or((name, ""));
+    (name, instance, kind)
+}
+
+/// Returns false for other files in the same directories, such as copies that an editor has left.
+fn is_unit(name: &str) -> bool {
+    ["service", "socket", "target", "mount", "automount", "swap", "timer", "path", "slice", "scope"]
+        .contains(&split(name).2)
+}
+
+fn settings_in(file: &Path) -> Result<Vec<Setting>, String> {
+    match fs::read(file) {
+        Ok(text) => Ok(settings(&String::from_utf8_lossy(&text))),
+        Err(why) if matches!(why.kind(), ErrorKind::NotFound | ErrorKind::IsADirectory) => {
+            Ok(Vec::new())
+        }
+        Err(why) => Err(format!("{}: {why}", file.display())),
+    }
+}
+
+fn settings(text: &str) -> Vec<Setting> {
+    let lines = text.trim_start_matches('\u{feff}').lines();
+    let lines: Vec<_> = lines.filter(|line| !line.trim_start().starts_with(['#', ';'])).collect();
+    let text = lines.join("\n").replace("\\\n", " ");
+    let (mut section, mut settings) = ("", Vec::new());
+    for line in text.lines().map(str::trim) {
+        if line.starts_with('[') {
+            section = line;
+        } else if let Some((key, value)) = line.split_once('=')
+            && let Some((_, key)) = KEYS.iter().find(|known| **known == (section, key.trim_end()))
+        {
+            settings.push((*key, value.to_owned()));
+        }
+    }
+    settings
+}
+
+/// The keys that matter here, each with its section.
+const KEYS: [(&str, &str); 14] = [
+    ("[Unit]", "PartOf"),
+    ("[Unit]", "StopPropagatedFrom"),
+    ("[Unit]", "PropagatesStopTo"),
+    ("[Unit]", "Wants"),
+    ("[Unit]", "Requires"),
+    ("[Timer]", "Unit"),
+    ("[Path]", "Unit"),
+    ("[Socket]", "Service"),
+    ("[Socket]", "Accept"),
+    ("[Service]", "Delegate"),
+    ("[Service]", "KillMode"),
+    ("[Service]", "RemainAfterExit"),
+    ("[Service]", "ExecStop"),
+    ("[Service]", "ExecStopPost"),
+];
+
+#[cfg(test)]
+mod tests;

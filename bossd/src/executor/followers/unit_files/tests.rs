@@ -1,0 +1,101 @@
+//! Tests the search with directories of units below another root.
+
+use std::os::unix::fs::symlink;
+
+use tempfile::TempDir;
+
+use super::*;
+
+const PART: &str = "[Unit]\nPartOf=boss.target\n";
+
+/// Writes files below `etc/systemd/system`, or below the root if their names begin with `/`.
+fn host(files: &[(&str, &str)]) -> TempDir {
+    let root = tempfile::tempdir().expect("a directory");
+    for (name, text) in files {
+        let name = name.strip_prefix('/').map_or(format!("etc/systemd/system/{name}"), Into::into);
+        let file = root.path().join(name);
+        fs::create_dir_all(file.parent().expect("below the root")).expect("writable");
+        fs::write(file, text).expect("writable");
+    }
+    root
+}
+
+fn found(root: &TempDir, target: &str) -> Vec<String> {
+    let mut found = UnitFiles::read(root.path()).expect("readable").followers_of(target);
+    found.sort();
+    found
+}
+
+#[test]
+fn only_units_whose_valid_files_say_so_are_part_of_a_target() {
+    let root = host(&[
+        ("/usr/lib/systemd/system/a.service", PART),
+        ("b.service.d/boss.conf", "[Unit]\nPartOf = x.target \\\n  boss.target\n"),
+        ("c.service", "[Unit]\nStopPropagatedFrom=b.service\nPropagatesStopTo=d.service\n"),
+        ("all@.service", PART),
+        ("each@.service", "[Unit]\nPartOf=boss@%i.target\n"),
+        ("other@shop.service", "[Unit]\nPartOf=boss@%i.target\n"),
+        ("after.service", "[Unit]\nAfter=boss.target\n#PartOf=boss.target\n"),
+        ("misplaced.service", "[Service]\nPartOf=boss.target\n"),
+        ("old.service.d/boss.conf.bak", PART),
+        ("old.service.bak", PART),
+        ("/usr/lib/systemd/system/replaced.service", PART),
+        ("replaced.service", "[Unit]\n"),
+    ]);
+    let wanted = ["a.service", "all@.service", "b.service", "c.service", "d.service"];
+    assert_eq!(found(&root, "boss.target"), wanted);
+    assert_eq!(found(&root, "boss@web.target"), ["each@web.service"]);
+}
+
+#[test]
+fn what_a_target_starts_follows_it_with_what_that_triggers_or_delegates() {
+    let root = host(&[
+        ("boss.target.wants/backup.timer", ""),
+        ("boss.target.requires/calls.socket", ""),
+        ("boss.target.d/more.conf", "[Unit]\nWants=mail.path docker.service network.target\n"),
+        ("calls.socket", "[Socket]\nAccept=true\n"),
+        ("mail.path", "[Path]\nUnit=old.service\n"),
+        ("mail.path.d/new.conf", "[Path]\nUnit=send.service\n"),
+        ("docker.service", "[Service]\nDelegate=yes\nKillMode=process\n"),
+        ("boss@.target.wants/each@.timer", ""),
+        ("each@.timer", "[Timer]\nUnit=job@%i.service\n"),
+    ]);
+    let wanted = [
+        "backup.service",
+        "backup.timer",
+        "calls.socket",
+        "calls@.service",
+        "docker-*.scope",
+        "docker.service",
+        "mail.path",
+        "send.service",
+    ];
+    assert_eq!(found(&root, "boss.target"), wanted);
+    assert_eq!(found(&root, "boss@web.target"), ["each@web.timer", "job@web.service"]);
+}
+
+#[test]
+fn a_unit_needs_systemd_only_if_it_was_started() {
+    let remains = format!("{PART}[Service]\nRemainAfterExit=yes\n");
+    let lasts = format!("{remains}ExecStop=/usr/sbin/rpc.nfsd 0\n");
+    let root = host(&[("a.service", &remains), ("nfs.service", &lasts), ("b.swap", PART)]);
+    assert_eq!(found(&root, "boss.target"), ["a.service", "nfs.service"]);
+    let invocations = root.path().join("run/systemd/units");
+    fs::create_dir_all(&invocations).expect("writable");
+    for unit in ["a.service", "nfs.service", "b.swap"] {
+        symlink("4f1e", invocations.join(format!("invocation:{unit}"))).expect("writable");
+    }
+    let wanted = ["a.service", "b.swap", "nfs.service", "nfs.service.lasts"];
+    assert_eq!(found(&root, "boss.target"), wanted);
+}
+
+#[test]
+fn a_file_counts_in_any_encoding_and_one_that_is_unreadable_fails_the_search() {
+    let root = host(&[("a.service", "\u{feff}[Unit]\r\nPartOf=boss.target\r\n")]);
+    let file = root.path().join("etc/systemd/system/b.service");
+    fs::write(&file, [b"# Gr\xfc\xdfe\n", PART.as_bytes()].concat()).expect("writable");
+    assert_eq!(found(&root, "boss.target"), ["a.service", "b.service"]);
+    fs::remove_file(&file).and_then(|()| symlink(&file, &file)).expect("writable");
+    let why = UnitFiles::read(root.path()).err().expect("a link to itself");
+    assert!(why.contains("b.service"), "{why}");
+}
