@@ -343,6 +343,7 @@ impl Driver {
                 self.forwards.lost(&peer);
                 self.authority_lost(peer.as_str());
                 self.background.lost(&peer);
+                self.send_last_alarms(peer.as_str());
                 self.roster.told(&peer);
                 if self.is_member(peer.as_str()) {
                     self.lost_members.insert(peer);

@@ -31,6 +31,21 @@ impl Driver {
         }
     }
 
+    /// Passes on the alarms of a member that was just lost. A peer that has restarted since the member's
+    /// last report has connected too early to learn them.
+    pub(crate) fn send_last_alarms(&self, member: &str) {
+        let Some(health) = &*self.reports.health.borrow() else { return };
+        for (peer, _) in self.node.state().members.iter() {
+            let mut lost = self.background.lost_members(peer.as_str());
+            lost.retain(|lost| lost.member == member && !lost.alarms.is_empty());
+            if !lost.is_empty() {
+                drop(
+                    self.peers.send(peer.as_str(), &Frame::new(kind::HEALTH, health.to_body(lost))),
+                );
+            }
+        }
+    }
+
     /// Sends the health to a peer that has just connected.
     pub(crate) fn send_health(&self, peer: &str) {
         // Without a report yet, the peer gets the first one as a change.

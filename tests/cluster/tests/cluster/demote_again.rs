@@ -248,11 +248,13 @@ fn a_member_that_has_restarted_still_shows_the_alarm_of_a_lost_one() {
     });
     bed.host_dies(boss.index);
     let last = format!("{} is no longer connected; it last reported: {its_own}", boss.name);
-    bed.until("its last alarm", |seen| shows(&seen[third], &last).then_some(()));
-    let elector = bed.node(third).elector().expect("it runs");
-    kill(elector, Signal::SIGKILL).expect("killed");
-    bed.until("its last alarm after a restart", |seen| {
-        let pid = seen[third].status()?.pids.elector;
-        (i64::from(pid) != i64::from(elector.as_raw()) && shows(&seen[third], &last)).then_some(())
-    });
+    for when in ["before", "after"] {
+        let elector = bed.node(third).elector().expect("it runs");
+        kill(elector, Signal::SIGKILL).expect("killed");
+        bed.until(&format!("its last alarm, with a restart {when} the loss is noticed"), |seen| {
+            let pid = seen[third].status()?.pids.elector;
+            (i64::from(pid) != i64::from(elector.as_raw()) && shows(&seen[third], &last))
+                .then_some(())
+        });
+    }
 }
