@@ -14,6 +14,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
+use bossctl::playground::cluster::Plan;
 use control::interface::Switchover;
 use control::model::Level;
 use harness::http::{ask, serve};
@@ -24,7 +25,11 @@ use crate::three;
 
 /// A cluster whose nodes serve HTTP, and their addresses.
 fn start() -> (Bed, Vec<SocketAddr>) {
-    let mut bed = Bed::prepare(&three());
+    start_with(&three())
+}
+
+fn start_with(plan: &Plan) -> (Bed, Vec<SocketAddr>) {
+    let mut bed = Bed::prepare(plan);
     let servers = serve(&bed);
     bed.start_all().expect("started");
     (bed, servers)

@@ -45,9 +45,16 @@ fn with_a_disk(test: &str, hook: &str) -> Option<(Bed, StallingDisk)> {
     Some((bed, disk))
 }
 
+/// Returns whether the loop has waited for half a second. A busy machine causes shorter gaps, and a
+/// stalled disk much longer ones.
 fn stood_still(bed: &Bed, index: usize) -> bool {
     let log = fs::read(bed.node(index).log()).expect("its log");
-    String::from_utf8_lossy(&log).contains(STOOD_STILL)
+    let is_short = |gap: &str| {
+        let ms = gap.split_once(" ms").and_then(|(ms, _)| ms.strip_prefix(" for ")?.parse().ok());
+        ms.is_some_and(|ms: u64| ms < 500)
+    };
+    let log = String::from_utf8_lossy(&log);
+    log.lines().filter_map(|line| line.split_once(STOOD_STILL)).any(|(_, gap)| !is_short(gap))
 }
 
 /// Waits for a node that reports to be boss after `before`, whatever the previous boss knows of it.

@@ -111,7 +111,8 @@ fn schemathesis_finds_nothing() {
         Ok(tools) => tools,
         Err(why) => return println!("SKIPPED {NAME}: {why}"),
     };
-    let (mut bed, servers) = start();
+    // The tool takes much processor time, which must not cost the boss its lease.
+    let (mut bed, servers) = start_with(&Plan { timing: "profile = \"vm\"".to_owned(), ..three() });
     let boss = bed.boss();
     // Of a follower: its /boss is 503 on purpose. All other errors are undocumented.
     let server = servers[(boss.index + 1) % 3];
