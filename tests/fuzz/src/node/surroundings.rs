@@ -14,6 +14,7 @@ use crate::values::{CLUSTER, life_of, name_of};
 pub(super) fn readable(hard: HardState, me: usize) -> HardState {
     let unborn = HardState::unborn(ClusterState {
         hold_offs: BTreeMap::new(),
+        history: Vec::new(),
         claim: Claim::Unknown,
         version: Version::default(),
         ..(*hard.state).clone()
