@@ -54,7 +54,10 @@ pub fn run() -> u8 {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let ended = runtime.and_then(|runtime| {
         become_subreaper()?;
+        // The checks are dropped with the `LocalSet`. Those of units need the runtime for that.
+        let entered = runtime.enter();
         let ended = LocalSet::new().block_on(&runtime, serve());
+        drop(entered);
         // A thread that waits for a disk is left behind.
         runtime.shutdown_background();
         ended

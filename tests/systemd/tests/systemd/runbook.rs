@@ -83,6 +83,8 @@ fn rolling_upgrade(site: &Site, boss: &Acting) -> Acting {
         let process = "/proc/$(systemctl show --value --property=MainPID bossd)/exe";
         let program = site.machine(host).done(&format!("readlink {process}"));
         assert_eq!(program.trim(), "/usr/sbin/bossd", "the one before still runs");
+        let journal = site.machine(host).journal();
+        assert!(!journal.contains("panicked at"), "it has not stopped in order: {journal}");
     }
     let next = site.boss_after(boss);
     assert_eq!(site.judge(Some(&next)).len(), 2, "the job has moved more than once");
@@ -139,6 +141,12 @@ fn replacing_a_server(site: &mut Site, tree: &Tree) {
     let mut entry = Entry::open("Replacing a server");
     entry.follow(site, &[]);
     install(site.replace(GAMMA, tree));
+    // A new machine can be ready before the others miss the old one.
+    until("the others have lost gamma", || {
+        let seen = site.seen();
+        let has_lost = |host: usize| seen[host].status().is_some_and(|it| it.quorum.connected == 2);
+        (has_lost(ALPHA) && has_lost(BETA)).then_some(())
+    });
     entry.follow(site, &[]);
     entry.follow(site, &[]);
     site.machine(GAMMA).done(CHECK);
