@@ -188,16 +188,14 @@ const WITHOUT_KIND: &[(&str, &str, &str)] = &[
     ),
     (
         "executor/escalate/units.rs",
-        "stopping the units of {target}: {}",
+        "stopping the units of {target}: {units}",
         "a step of an escalation, whose outcome has a kind",
     ),
-    ("executor/escalate/units.rs", "{why}", "a step of an escalation, whose outcome has a kind"),
     (
         "executor/escalate/units.rs",
         "killing what does not stop in time: {left}",
         "a step of an escalation, whose outcome has a kind",
     ),
-    ("executor/escalate/units.rs", "{why}", "a step of an escalation, whose outcome has a kind"),
     (
         "executor/fence.rs",
         "{program} for {} is killed after {timeout}",

@@ -18,6 +18,7 @@ use crate::executor::record::Record;
 use crate::executor::runner::tree::Spared;
 use crate::hooks::plan::RUN_DIRECTORY;
 use crate::sysexits;
+pub(crate) use urgent::StopStep;
 use urgent::UrgentStop;
 
 /// Handles an event and returns the exit status. Problems are written to standard error.
@@ -34,19 +35,7 @@ pub fn run(target: &str, event: &str) -> u8 {
         "reassert" => start_again(&systemd, target, record.as_ref(), limit),
         "demote" => {
             let remembered = record.map(|record| record.read()).unwrap_or_default();
-            let followers = Followers::of(target, &remembered);
-            let (processes, mounts) = (Processes::here(), Mounts::here());
-            let stop = Stop {
-                systemd,
-                processes,
-                mounts,
-                target,
-                followers,
-                urgent,
-                may_be_followed,
-                by_files: unit_files::followers_of,
-            };
-            stop.carry_out(limit)
+            Stop::here(systemd, target, Followers::of(target, &remembered), urgent).carry_out(limit)
         }
         // Other events do not concern the units.
         _ => Ok(()),
@@ -63,8 +52,8 @@ pub fn run(target: &str, event: &str) -> u8 {
 /// Returns the units that follow a target, without asking systemd.
 type ByFiles = fn(&str) -> Result<Vec<String>, String>;
 
-/// The demote: stops all units that follow the boss.
-struct Stop<'s> {
+/// Stops all units that follow the boss.
+pub(crate) struct Stop<'s> {
     systemd: Systemctl,
     processes: Processes,
     mounts: Mounts,
@@ -76,8 +65,31 @@ struct Stop<'s> {
     by_files: ByFiles,
 }
 
-impl Stop<'_> {
-    /// Returns when all units are inactive and none of their processes runs.
+impl<'s> Stop<'s> {
+    /// Prepares a stop on this host. `followers` are the recorded units.
+    pub(crate) fn here(
+        systemd: Systemctl,
+        target: &'s str,
+        followers: Followers,
+        urgent: bool,
+    ) -> Self {
+        let (processes, mounts) = (Processes::here(), Mounts::here());
+        let by_files = unit_files::followers_of;
+        Self { systemd, processes, mounts, target, followers, urgent, may_be_followed, by_files }
+    }
+
+    /// Ends the units without waiting for systemd, with kills from `kill_at`. Returns the units, or
+    /// what is left of them at the `end`.
+    pub(crate) fn at_once(
+        self,
+        kill_at: Instant,
+        end: Instant,
+        report: &'s dyn Fn(StopStep<'_>),
+    ) -> Result<Vec<String>, String> {
+        UrgentStop::new(self, kill_at, end, report).carry_out()
+    }
+
+    /// The demote. Returns when all units are inactive and none of their processes runs.
     fn carry_out(mut self, limit: Duration) -> Result<(), String> {
         // Keeps some time to report what is left before this process is killed for being late. The
         // hook began earlier than this moment, because systemd needed time to start it.
@@ -89,7 +101,7 @@ impl Stop<'_> {
             return Ok(());
         }
         if self.urgent {
-            return UrgentStop::new(self, end).carry_out();
+            return self.at_once(part(end, 2), end, &|_| {}).map(drop);
         }
         let units = self.systemd.until(end).ask(&mut self.followers, &[])?;
         if self.has_nothing_to_stop(&units) {
@@ -184,7 +196,7 @@ impl Stop<'_> {
     }
 }
 
-fn why_not(active: &[String], running: &[UnitProcess], refused: Option<String>) -> String {
+fn what_is_left(active: &[String], running: &[UnitProcess]) -> String {
     let mut left = Vec::new();
     if !active.is_empty() {
         left.push(format!("still active: {}", active.join(" ")));
@@ -192,12 +204,16 @@ fn why_not(active: &[String], running: &[UnitProcess], refused: Option<String>) 
     if !running.is_empty() {
         left.push(format!("still running: {}", describe(running)));
     }
+    left.join("; ")
+}
+
+fn why_not(active: &[String], running: &[UnitProcess], refused: Option<String>) -> String {
     let refused = refused.map(|why| format!(" ({why})")).unwrap_or_default();
     let mut units: Vec<_> =
         active.iter().chain(running.iter().map(|process| &process.unit)).collect();
     units.dedup();
     let units = units.into_iter().map(String::as_str).collect::<Vec<_>>().join(" ");
-    format!("{}{refused}: see `systemctl status {units}`", left.join("; "))
+    format!("{}{refused}: see `systemctl status {units}`", what_is_left(active, running))
 }
 
 /// Returns the part of the time that is reserved to report what is left.

@@ -62,18 +62,6 @@ impl Systemctl {
         self.left.load(Ordering::Relaxed)
     }
 
-    /// Returns whether a stop order still waits for systemd.
-    pub(crate) fn stop_is_left(&self) -> bool {
-        self.stops_left() > 0
-    }
-
-    /// Returns whether the units have ended once their processes and mounts have, even without an
-    /// answer of systemd. A busy systemd, for example one that reloads its units, has the stop order
-    /// and handles it before it starts anything.
-    pub(crate) fn will_not_start(&self, followers: &Followers) -> bool {
-        self.stop_is_left() && !followers.is_empty() && followers.can_end_without_systemd()
-    }
-
     /// Queries the target and all units that follow it, including the `further` properties. This
     /// needs only one call if it finds no new units.
     pub(crate) fn ask(

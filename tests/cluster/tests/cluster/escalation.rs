@@ -94,7 +94,7 @@ fn an_escalation_stops_and_kills_the_units_so_that_the_next_boss_need_not_wait()
     };
     let stopped = place("stop --no-block boss.target polite.service stubborn.service");
     // Only the unit that had not ended by itself.
-    assert!(stopped < place("kill --signal=SIGKILL stubborn.service"), "{asked:?}");
+    assert!(stopped < place("kill --signal=KILL -- stubborn.service"), "{asked:?}");
     bed.judge(Some(&second));
 }
 
@@ -122,6 +122,7 @@ fn an_escalation_without_a_unit_to_stop_does_not_release_the_claim() {
         bed.until("another boss", |seen| acting(seen).filter(|acting| acting.epoch > first.epoch));
     let line = bed.logged(second.index, &format!("became boss, epoch {} ", second.epoch));
     assert!(line.contains("waited out"), "{line}");
-    assert!(asked(at.path()).iter().all(|line| line.starts_with("show ")));
+    let is_harmless = |line: &String| line.starts_with("show ") || line.ends_with(" boss.target");
+    assert!(asked(at.path()).iter().all(is_harmless));
     bed.judge(Some(&second));
 }

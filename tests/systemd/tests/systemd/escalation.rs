@@ -3,7 +3,7 @@
 
 use systemd::{Machine, Site};
 
-use crate::busy_systemd::keep_busy;
+use crate::busy_systemd::{HOST, holds, keep_busy};
 use crate::possible;
 
 /// Configures `on-fence-failure` in `/etc/boss`, prepares each host, and starts bossd everywhere.
@@ -88,6 +88,39 @@ systemctl enable stubborn survived",
     let journal = machine.journal();
     assert!(!journal.contains("took longer than the fence window"), "{journal}");
     site.judge(Some(&second));
+}
+
+#[test]
+fn an_escalation_ends_a_unit_that_is_not_recorded_while_systemd_is_busy() {
+    let Some((tree, packages)) = possible() else { return };
+    let mut site = Site::configured_some(&tree, &packages, 1);
+    let machine = site.machine(0);
+    machine.done(HOST);
+    machine.done(
+        "printf '[hooks]\\non-fence-failure = \"stop-units\"\\nescalation-timeout = \"3s\"\\n\
+             [timing]\\nfence-window = \"6s\"\\n' >>/etc/boss/cluster.toml
+cat >/etc/boss/hooks.d/05-late <<'EOF'
+#!/bin/sh
+[ $1 = demote ] && [ -e /run/fails ] || exit 0
+[ ! -e /run/busy ] || exit 1
+printf '[Unit]\\nPartOf=boss.target\\n[Service]\\nExecStart=sleep 86416\\n' \\
+    >/etc/systemd/system/late.service
+systemctl start late.service
+echo 20 >/run/busy
+systemctl daemon-reload &
+until [ -e /run/is-busy ]; do sleep 0.01; done
+exit 1
+EOF
+chmod 0755 /etc/boss/hooks.d/05-late",
+    );
+    site.start_all();
+    let machine = site.machine(0);
+    machine.done("touch /run/fails");
+    loses_its_elector(&site, 0);
+    let line = machine.logged("the units of boss.target are inactive");
+    assert!(line.contains("late.service"), "{line}");
+    assert!(!machine.run("pgrep -f '^sleep 86416$'").success && !holds(machine));
+    assert!(machine.run("pgrep -f '^sleep 20$'").success, "it has waited for systemd");
 }
 
 #[test]

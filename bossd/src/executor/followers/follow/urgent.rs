@@ -1,12 +1,13 @@
-//! The urgent demote of the units that follow the boss. It never waits for systemd, which may be
-//! busy for seconds: systemd gets the order to stop the units, and this process acts by its own
-//! clock meanwhile.
+//! Ends the units that follow the boss in an emergency: in an urgent demote, and for `stop-units`.
+//! It never waits for systemd, which may be busy for seconds: systemd gets the order to stop the
+//! units, and this process acts by its own clock meanwhile.
 //!
-//! 1. During the first half of the time, services may end in order, with what their units say
-//!    (`ExecStop=`). Processes that systemd does not stop get SIGTERM from here: all of them if it
-//!    is busy, otherwise those that outlive their units.
-//! 2. During the second half, all processes are killed, again and again, because systemd may restart
-//!    a service (`Restart=`). The stop commands of a service without other processes are spared.
+//! 1. At first, services may end in order, with what their units say (`ExecStop=`). Processes that
+//!    systemd does not stop get SIGTERM from here: all of them if it is busy, otherwise those that
+//!    outlive their units.
+//! 2. Then all processes are killed, again and again, because systemd may restart a service
+//!    (`Restart=`). The stop commands of a service without other processes are spared. The caller
+//!    says when the kills begin. If systemd is busy, they get at least half of the time.
 //! 3. If systemd is busy, mounts are unmounted here as soon as no process is left.
 //!
 //! A hook may have started a unit that is not recorded yet. If systemd is busy, such units are found
@@ -19,16 +20,29 @@ use std::collections::BTreeSet;
 use std::sync::mpsc::Receiver;
 use std::time::{Duration, Instant};
 
-use super::{BETWEEN_LOOKS, Stop, left_of, part, why_not};
+use super::{BETWEEN_LOOKS, Stop, left_of, part, what_is_left, why_not};
 use crate::executor::followers::dialog::{Answer, Dialog, on_thread, result_of};
 use crate::executor::followers::processes::UnitProcess;
 use crate::executor::followers::units::Followers;
 
-/// An urgent demote that runs.
+/// A step that the caller may want to log.
+#[derive(Debug)]
+pub(crate) enum StopStep<'s> {
+    /// systemd is told to stop these units.
+    Ordered(&'s [String]),
+    /// The kills begin. The text says what is left.
+    Killing(&'s str),
+}
+
+/// An urgent stop that runs.
 pub(super) struct UrgentStop<'s> {
     stop: Stop<'s>,
+    report: &'s dyn Fn(StopStep<'_>),
     systemd: Dialog,
     kill_at: Instant,
+    /// When the kills begin at the latest if systemd is busy.
+    half_time: Instant,
+    has_killed: bool,
     end: Instant,
     /// The units that were active when systemd last answered.
     active: Vec<String>,
@@ -45,6 +59,9 @@ pub(super) struct UrgentStop<'s> {
     ///
     /// [`Processes::only_stop`]: crate::executor::followers::processes::Processes::only_stop
     only_stop: BTreeSet<String>,
+    /// The searches for services in `only_stop` that a kill does end. They run on threads, because a
+    /// process that hangs in the kernel blocks those who read its environment.
+    killable: Vec<Receiver<Result<BTreeSet<String>, String>>>,
 }
 
 /// The search in the unit files for units that are not recorded. It runs on a thread, because a
@@ -58,13 +75,20 @@ enum FileSearch {
 }
 
 impl<'s> UrgentStop<'s> {
-    pub(super) fn new(stop: Stop<'s>, end: Instant) -> Self {
+    pub(super) fn new(
+        stop: Stop<'s>,
+        kill_at: Instant,
+        end: Instant,
+        report: &'s dyn Fn(StopStep<'_>),
+    ) -> Self {
         let time = left_of(end);
         let patience = (time / 6).clamp(LEAST_PATIENCE, MOST_PATIENCE).min(time / 4);
-        let kill_at = part(end, 2);
         Self {
+            report,
             systemd: Dialog::new(stop.systemd.clone(), patience),
             kill_at,
+            half_time: part(end, 2),
+            has_killed: false,
             // Even without any time left, what is killed needs a moment to end.
             end: end.max(Instant::now() + KILLING),
             active: stop.followers.units(),
@@ -73,13 +97,16 @@ impl<'s> UrgentStop<'s> {
             again_at: kill_at,
             asked: BTreeSet::new(),
             search: FileSearch::NotBegun,
-            only_stop: stop.processes.only_stop(&stop.followers),
+            only_stop: BTreeSet::new(),
+            killable: Vec::new(),
             stop,
         }
     }
 
-    /// Returns when nothing of the units is left, or at the end of the time with what is.
-    pub(super) fn carry_out(mut self) -> Result<(), String> {
+    /// Returns the units when nothing of them is left, or at the end of the time what is left.
+    pub(super) fn carry_out(mut self) -> Result<Vec<String>, String> {
+        let recorded = self.stop.followers.clone();
+        self.spare(recorded.lasting().cloned().collect(), recorded);
         // systemd may forget a unit that it has stopped. If none is recorded, the order therefore
         // follows the first answer, or the search in the files.
         if !self.active.is_empty() {
@@ -90,10 +117,11 @@ impl<'s> UrgentStop<'s> {
                 self.learn(answer);
             }
             self.search_files();
+            self.take_killable();
             let running = self.stop.processes.of_with_retry(&self.stop.followers);
             self.is_proven &= running.is_empty();
             if running.is_empty() && self.have_ended() {
-                return Ok(());
+                return Ok(self.stop.followers.units());
             }
             self.end_processes(&running);
             let is_hopeless = running.is_empty()
@@ -157,24 +185,42 @@ impl<'s> UrgentStop<'s> {
             FileSearch::NotBegun | FileSearch::Failed(_) | FileSearch::Over => {}
         }
         // Neither systemd nor the files have answered. systemd still stops the parts of the target.
-        if self.ordered.is_empty() && !self.knows_all() && Instant::now() >= self.kill_at {
+        if self.ordered.is_empty() && !self.knows_all() && Instant::now() >= self.half_time {
             self.order(Vec::new(), false);
         }
     }
 
     /// Adds what systemd or the files tell.
     fn merge(&mut self, found: Followers) {
-        let known = &mut self.stop.followers;
-        let is_new = |unit: &String| known.lasting().all(|lasting| lasting != unit);
-        if found.lasting().any(is_new) {
-            self.only_stop.extend(self.stop.processes.only_stop(&found).into_iter().filter(is_new));
+        let is_new = |unit: &&String| self.stop.followers.lasting().all(|known| known != *unit);
+        self.spare(found.lasting().filter(is_new).cloned().collect(), found.clone());
+        self.stop.followers.merge(found);
+    }
+
+    /// Spares these services of `found`, until a search shows that a kill ends them.
+    fn spare(&mut self, services: BTreeSet<String>, found: Followers) {
+        if services.is_empty() {
+            return;
         }
-        known.merge(found);
+        self.only_stop.extend(services.iter().cloned());
+        let processes = self.stop.processes.clone();
+        self.killable.push(on_thread(move || Ok(&services - &processes.only_stop(&found))));
+    }
+
+    fn take_killable(&mut self) {
+        self.killable.retain(|search| {
+            let Some(found) = result_of(search) else { return true };
+            self.only_stop = &self.only_stop - &found.unwrap_or_default();
+            false
+        });
     }
 
     /// Has systemd stop units. It also `kills` them if their time is over, because it knows main
     /// processes that are not in the unit's control group.
     fn order(&mut self, units: Vec<String>, kills: bool) {
+        if units.iter().any(|unit| !self.ordered.contains(unit)) {
+            (self.report)(StopStep::Ordered(&units));
+        }
         self.ordered.extend(units.iter().cloned().chain([self.stop.target.to_owned()]));
         if kills {
             let has_processes = |unit: &&String| PROCESSES.iter().any(|kind| unit.ends_with(kind));
@@ -221,13 +267,19 @@ impl<'s> UrgentStop<'s> {
 
     /// Ends processes, in order while there is time.
     fn end_processes(&mut self, running: &[UnitProcess]) {
-        let running = running.iter().filter(|process| !self.only_stop.contains(&process.unit));
-        if Instant::now() >= self.kill_at {
-            running.for_each(UnitProcess::kill);
+        let (works, followers) = (self.systemd.works(), &self.stop.followers);
+        // Kills without the help of systemd take longer. If only it can end a unit, they do not help.
+        let is_early = !works && followers.can_end_without_systemd();
+        let kill_at = if is_early { self.kill_at.min(self.half_time) } else { self.kill_at };
+        let may_end = running.iter().filter(|process| !self.only_stop.contains(&process.unit));
+        if self.has_killed || Instant::now() >= kill_at {
+            if !std::mem::replace(&mut self.has_killed, true) {
+                (self.report)(StopStep::Killing(&what_is_left(&self.active, running)));
+            }
+            may_end.for_each(UnitProcess::kill);
             return;
         }
-        let (works, followers) = (self.systemd.works(), &self.stop.followers);
-        for process in running {
+        for process in may_end {
             // A service with containers ends them before it ends itself.
             let is_stopped_by_systemd = self.active.contains(&process.unit)
                 || !self.active.is_empty() && followers.manage(&process.unit);
