@@ -222,15 +222,17 @@ pub fn agreed(seen: &[Seen]) -> Option<Acting> {
     seen.iter().all(agrees).then_some(acting)
 }
 
-/// Polls until `found` returns something, and fails the test if that takes too long.
+/// Polls until `found` returns something, and fails the test if that takes too long. The pauses grow
+/// with the wait, because the questions would otherwise take half of the processor time of a test.
 pub fn until<T>(what: &str, mut found: impl FnMut() -> Option<T>) -> T {
-    let deadline = boot_ms() + LIMIT_MS;
+    let begun = boot_ms();
     loop {
         if let Some(found) = found() {
             return found;
         }
-        assert!(boot_ms() < deadline, "waited {LIMIT_MS} ms in vain for: {what}");
-        std::thread::sleep(BETWEEN_LOOKS);
+        let waited = boot_ms() - begun;
+        assert!(waited < LIMIT_MS, "waited {LIMIT_MS} ms in vain for: {what}");
+        std::thread::sleep(Duration::from_millis(waited / 8).clamp(BETWEEN_LOOKS, LONGEST_PAUSE));
     }
 }
 
@@ -266,4 +268,5 @@ impl Drop for Bed {
 /// Nothing takes a quarter of this on an idle machine, but two tests share two processors.
 const LIMIT_MS: u64 = 30_000;
 const BETWEEN_LOOKS: Duration = Duration::from_millis(10);
+const LONGEST_PAUSE: Duration = Duration::from_millis(100);
 const LOG_LINES: usize = 60;
