@@ -15,7 +15,13 @@ pub(super) struct Dialog {
     /// A systemd that needs longer for an answer is busy.
     patience: Duration,
     /// The orders that were not answered yet.
-    orders: Vec<Receiver<Result<(), String>>>,
+    orders: Vec<StopOrder>,
+    /// The words of the orders that have failed. systemd may not have got them.
+    failed_orders: Vec<Vec<String>>,
+    /// An order has succeeded.
+    has_taken: bool,
+    /// An order was given again after it had failed.
+    has_repeated: bool,
     /// When the last order was given.
     ordered: Instant,
     /// The question that was not answered yet, and when it was asked.
@@ -28,6 +34,12 @@ pub(super) struct Dialog {
     failures: u32,
     /// The first error.
     error: Option<String>,
+}
+
+#[derive(Debug)]
+struct StopOrder {
+    words: Vec<String>,
+    result: Receiver<Result<(), String>>,
 }
 
 /// What systemd says about the units.
@@ -44,6 +56,9 @@ impl Dialog {
             systemd,
             patience,
             orders: Vec::new(),
+            failed_orders: Vec::new(),
+            has_taken: false,
+            has_repeated: false,
             ordered: Instant::now(),
             question: None,
             heard: None,
@@ -55,10 +70,10 @@ impl Dialog {
 
     /// Orders systemd to stop units, on a thread.
     pub(super) fn stop(&mut self, words: Vec<String>) {
-        let systemd = self.systemd.clone();
-        self.orders.push(on_thread(move || {
-            systemd.stop(&words.iter().map(String::as_str).collect::<Vec<_>>())
-        }));
+        let (systemd, given) = (self.systemd.clone(), words.clone());
+        let result =
+            on_thread(move || systemd.stop(&given.iter().map(String::as_str).collect::<Vec<_>>()));
+        self.orders.push(StopOrder { words, result });
         self.ordered = Instant::now();
     }
 
@@ -95,13 +110,7 @@ impl Dialog {
 
     /// Returns the answer to the open question, if it has come.
     pub(super) fn hear(&mut self) -> Option<Answer> {
-        for order in std::mem::take(&mut self.orders) {
-            match result_of(&order) {
-                None => self.orders.push(order),
-                Some(Ok(())) => {}
-                Some(Err(why)) => self.failed(why),
-            }
-        }
+        self.see_to_orders();
         let (_, question) = self.question.as_ref()?;
         let answer = result_of(question)?;
         (self.question, self.heard) = (None, Some(Instant::now()));
@@ -114,6 +123,27 @@ impl Dialog {
                 self.failures += 1;
                 self.failed(why);
                 None
+            }
+        }
+    }
+
+    /// Takes the results of the orders. If systemd is busy, no answer shows what a failed one has
+    /// done, so it is given again.
+    fn see_to_orders(&mut self) {
+        for order in std::mem::take(&mut self.orders) {
+            match result_of(&order.result) {
+                None => self.orders.push(order),
+                Some(Ok(())) => self.has_taken = true,
+                Some(Err(why)) => {
+                    self.failed(why);
+                    self.failed_orders.push(order.words);
+                }
+            }
+        }
+        if self.is_silent() && self.ordered.elapsed() >= BETWEEN_TRIES {
+            for words in std::mem::take(&mut self.failed_orders) {
+                self.has_repeated = true;
+                self.stop(words);
             }
         }
     }
@@ -137,10 +167,13 @@ impl Dialog {
         self.failures >= MOST_FAILURES
     }
 
-    /// Returns whether systemd has its orders, or finds them when it has time. An order that it
-    /// refuses because of one unit still stops the others.
+    /// Returns whether systemd has its orders, or finds them when it has time.
     pub(super) fn has_orders(&self) -> bool {
-        self.are_given() && (self.is_there || !self.orders.is_empty())
+        let may_fail_again = self.has_repeated && !self.is_settled();
+        self.are_given()
+            && self.failed_orders.is_empty()
+            && !may_fail_again
+            && (self.has_taken || !self.orders.is_empty())
     }
 
     /// Returns whether the last order was answered, or has waited long enough for that.
@@ -187,6 +220,7 @@ pub(super) fn result_of<T>(work: &Receiver<Result<T, String>>) -> Option<Result<
 
 /// systemctl itself may have failed for a moment, for example because no process could be started.
 const MOST_FAILURES: u32 = 3;
+const BETWEEN_TRIES: Duration = Duration::from_millis(20);
 
 #[cfg(test)]
 mod tests {
@@ -198,8 +232,8 @@ mod tests {
         let mut dialog = Dialog::new(Systemctl::new(Spared::default()), Duration::ZERO);
         // Its thread has not started systemctl yet. If this process ended now, the order would be
         // lost.
-        let (_thread, order) = mpsc::channel();
-        dialog.orders.push(order);
+        let (_thread, result) = mpsc::channel();
+        dialog.orders.push(StopOrder { words: Vec::new(), result });
         assert!(!dialog.is_settled() && !dialog.has_orders());
         dialog.orders.clear();
         assert!(dialog.is_settled());

@@ -5,7 +5,7 @@ use std::ffi::OsString;
 use std::fs;
 use std::os::unix::ffi::OsStringExt;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError, mpsc};
+use std::sync::{Arc, Mutex, PoisonError, TryLockError, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -60,6 +60,11 @@ impl Mounts {
             return false;
         }
         ended.recv_timeout(until.saturating_duration_since(Instant::now())).unwrap_or(false)
+    }
+
+    /// Returns whether a thread that [`end`](Self::end) has left behind still unmounts.
+    pub(super) fn is_unmounting(&self) -> bool {
+        matches!(self.unmounting.try_lock(), Err(TryLockError::WouldBlock))
     }
 }
 

@@ -82,6 +82,12 @@ impl UnitProcess {
         let Ok(session) = getsid(Some(Pid::from_raw(self.pid))) else { return false };
         // A process that starts or ends has no arguments, or the name that systemd gives it meanwhile.
         let has_program = || read(self.pid, "cmdline").first().is_some_and(|first| *first != b'(');
+        // Before it gets that name, it is a copy of systemd.
+        let program = std::fs::read_link(format!("/proc/{}/exe", self.pid)).unwrap_or_default();
+        let name = program.file_name().unwrap_or_default().to_string_lossy();
+        if ["systemd", "systemd-executor"].contains(&name.trim_end_matches(" (deleted)")) {
+            return false;
+        }
         has_program() && !is_marked(self.pid) && !is_marked(session.as_raw()) && has_program()
     }
 

@@ -2,7 +2,8 @@
 //! not answer blocks only the process that asks. [`Followers`] interprets the answers.
 
 use std::collections::BTreeMap;
-use std::process::{Command, Output, Stdio};
+use std::io::{self, PipeReader, Read};
+use std::process::{Child, Command, Output, Stdio};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
@@ -153,16 +154,24 @@ impl Systemctl {
         count: Option<&Arc<AtomicUsize>>,
     ) -> Result<Output, String> {
         let error = |error| format!("{what}: {error}");
+        // An order may outlive this process. It gets both ends of the pipe for its errors, so that a
+        // warning about one unit does not end it with SIGPIPE before it has stopped the others.
+        let mut errors = None;
+        if count.is_some() {
+            let (reader, writer) = io::pipe().map_err(error)?;
+            call.stdin(reader.try_clone().map_err(error)?).stdout(Stdio::null()).stderr(writer);
+            errors = Some(reader);
+        }
         let starting = self.spared.starting();
         let child = call.spawn().map_err(error)?;
         let spared = self.spared.spare(child.id());
-        drop(starting);
+        drop((starting, call));
         let counted = count.map(Counted::new);
-        let Some(until) = self.until else { return child.wait_with_output().map_err(error) };
+        let Some(until) = self.until else { return output_of(child, errors).map_err(error) };
         let (done, waits) = mpsc::channel();
         // If this takes too long, the thread and the child are left behind.
         let waiter = std::thread::Builder::new().spawn(move || {
-            let answer = child.wait_with_output();
+            let answer = output_of(child, errors);
             drop((spared, counted));
             let _ = done.send(answer);
         });
@@ -190,6 +199,15 @@ fn call(program: &str, words: &[&str]) -> Command {
     let mut call = Command::new(program);
     call.args(words).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped());
     call
+}
+
+/// Waits for the end of a call. `errors` is its standard error, if that is a pipe of our own.
+fn output_of(child: Child, errors: Option<PipeReader>) -> io::Result<Output> {
+    let Some(mut errors) = errors else { return child.wait_with_output() };
+    let mut stderr = Vec::new();
+    // The exit status still tells the result.
+    let _ = errors.read_to_end(&mut stderr);
+    Ok(Output { stderr, ..child.wait_with_output()? })
 }
 
 /// Returns the output of a successful call, or its error message.

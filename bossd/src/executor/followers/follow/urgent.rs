@@ -236,7 +236,8 @@ impl<'s> UrgentStop<'s> {
     /// Returns whether the units have ended, if none of their processes runs.
     fn have_ended(&self) -> bool {
         if self.is_proven {
-            return self.systemd.is_settled();
+            // systemd only sees that a file system has left the kernel's list.
+            return self.systemd.is_settled() && !self.stop.mounts.is_unmounting();
         }
         let followers = &self.stop.followers;
         self.systemd.is_silent()
@@ -252,6 +253,9 @@ impl<'s> UrgentStop<'s> {
     }
 
     fn why_not(&self, running: &[UnitProcess]) -> String {
+        if running.is_empty() && self.is_proven && self.stop.mounts.is_unmounting() {
+            return "a file system is still being unmounted: check its disk".to_owned();
+        }
         let problem = self.systemd.problem();
         if !running.is_empty() || self.knows_all() && !self.active.is_empty() {
             return why_not(&self.active, running, problem);
@@ -277,6 +281,10 @@ impl<'s> UrgentStop<'s> {
                 (self.report)(StopStep::Killing(&what_is_left(&self.active, running)));
             }
             may_end.for_each(UnitProcess::kill);
+            return;
+        }
+        // The files may show that a process is a stop command which must not end.
+        if matches!(self.search, FileSearch::Runs(_) | FileSearch::Failed(_)) {
             return;
         }
         for process in may_end {

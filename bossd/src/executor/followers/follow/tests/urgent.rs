@@ -177,6 +177,55 @@ fn a_service_that_is_not_recorded_ends_by_its_unit_file_if_systemd_is_busy() {
 }
 
 #[test]
+fn a_stop_command_gets_no_signal_while_the_files_are_searched() {
+    let by_files: ByFiles = |_| Ok(owned(&["compose.service", "compose.service.lasts"]));
+    let bench = Bench { by_files, ..Bench::new("") };
+    let mut down = stop_command_of(&bench.path().join("proc"), "compose.service");
+    bench.keep_busy();
+    // The record does not say that only its stop command ends it.
+    bench.stop(&["compose.service"], true, Duration::from_secs(2)).expect_err("it has not ended");
+    assert!(down.try_wait().expect("our child").is_none(), "the containers would run for ever");
+    down.kill().and_then(|()| down.wait()).expect("our child");
+}
+
+#[test]
+fn an_order_that_has_failed_is_given_again_if_systemd_becomes_busy() {
+    for (second, is_given) in [("exec sleep 9", true), ("exit 1", false)] {
+        let bench = Bench::new("");
+        bench.write("a.service", "active");
+        bench.write("stop", &format!("echo '{second}' >\"$at/stop\"; exit 1"));
+        bench.write("busy", "echo 'exec sleep 9' >\"$at/next\"; mv \"$at/next\" \"$at/busy\"");
+        let ended = bench.stop(&["a.service"], true, SECONDS);
+        assert_eq!(ended.is_ok(), is_given, "{ended:?}");
+        assert!(bench.lines("log").len() > 1, "systemd would restart the service");
+    }
+}
+
+#[test]
+fn an_order_goes_on_after_a_warning_that_no_process_reads() {
+    let bench = Bench::new("");
+    bench.write("stop", "[ -p /dev/stdin ] && [ /dev/stdin -ef /dev/stderr ] || exit 1");
+    // The pipe stays open when this process ends, because systemctl has its other end too.
+    assert_eq!(bench.systemd().stop(&["a.service"]), Ok(()));
+    bench.write("stop", "echo not loaded >&2; exit 5");
+    let why = bench.systemd().stop(&["a.service"]).expect_err("it was refused");
+    assert!(why.ends_with("not loaded"), "{why}");
+}
+
+#[test]
+fn an_unmount_that_still_writes_fails_the_demote_whatever_systemd_reports() {
+    let bench = Bench::new("");
+    // The thread that unmounts hangs at this list, as it would at a slow disk.
+    let list = bench.path().join("mounts");
+    nix::unistd::mkfifo(&list, nix::sys::stat::Mode::S_IRWXU).expect("writable");
+    bench.write("stop", "exec sleep 9");
+    // systemd answers when the unmount has begun.
+    bench.write("busy", "rm \"$at/busy\"; { sleep 9 >/dev/null 2>&1 & } 3>\"$at/mounts\"");
+    let why = bench.stop(&["srv.mount"], true, SECONDS).expect_err("it still writes");
+    assert!(why.contains("is still being unmounted"), "{why}");
+}
+
+#[test]
 fn without_systemctl_an_urgent_demote_fails_but_kills_the_processes() {
     let bench = Bench::new("");
     let mut job = bench.process_of("a.service");
