@@ -109,22 +109,28 @@ impl Bed {
     /// Use this where [`Bed::boss`] would wait in vain: a node that is disconnected or stopped is
     /// silent, or reports what it last knew.
     pub fn until<T>(&mut self, what: &str, mut found: impl FnMut(&[Seen]) -> Option<T>) -> T {
-        until(what, || {
-            let statuses = self.cluster.statuses();
-            let seen: Vec<_> = statuses
-                .into_iter()
-                .enumerate()
-                .map(|(index, status)| {
-                    let running = self.cluster.node_mut(index).is_running();
-                    if running {
-                        status.map_or(Seen::Silent, |it| Seen::Up(Box::new(it)))
-                    } else {
-                        Seen::Down
-                    }
-                })
-                .collect();
-            found(&seen)
-        })
+        until(what, || found(&self.seen()))
+    }
+
+    /// The same, with [`until_closely`].
+    pub fn until_closely<T>(
+        &mut self,
+        what: &str,
+        mut found: impl FnMut(&[Seen]) -> Option<T>,
+    ) -> T {
+        until_closely(what, || found(&self.seen()))
+    }
+
+    fn seen(&mut self) -> Vec<Seen> {
+        let statuses = self.cluster.statuses().into_iter().enumerate();
+        let seen = statuses.map(|(index, status)| {
+            if self.cluster.node_mut(index).is_running() {
+                status.map_or(Seen::Silent, |it| Seen::Up(Box::new(it)))
+            } else {
+                Seen::Down
+            }
+        });
+        seen.collect()
     }
 
     /// Waits until a node has ended with all of its processes.
@@ -224,7 +230,16 @@ pub fn agreed(seen: &[Seen]) -> Option<Acting> {
 
 /// Polls until `found` returns something, and fails the test if that takes too long. The pauses grow
 /// with the wait, because the questions would otherwise take half of the processor time of a test.
-pub fn until<T>(what: &str, mut found: impl FnMut() -> Option<T>) -> T {
+pub fn until<T>(what: &str, found: impl FnMut() -> Option<T>) -> T {
+    poll(what, LONGEST_PAUSE, found)
+}
+
+/// The same with short pauses throughout, to see each renewal of a lease or its last moments.
+pub fn until_closely<T>(what: &str, found: impl FnMut() -> Option<T>) -> T {
+    poll(what, BETWEEN_LOOKS, found)
+}
+
+fn poll<T>(what: &str, longest_pause: Duration, mut found: impl FnMut() -> Option<T>) -> T {
     let begun = boot_ms();
     loop {
         if let Some(found) = found() {
@@ -232,7 +247,7 @@ pub fn until<T>(what: &str, mut found: impl FnMut() -> Option<T>) -> T {
         }
         let waited = boot_ms() - begun;
         assert!(waited < LIMIT_MS, "waited {LIMIT_MS} ms in vain for: {what}");
-        std::thread::sleep(Duration::from_millis(waited / 8).clamp(BETWEEN_LOOKS, LONGEST_PAUSE));
+        std::thread::sleep(Duration::from_millis(waited / 8).clamp(BETWEEN_LOOKS, longest_pause));
     }
 }
 

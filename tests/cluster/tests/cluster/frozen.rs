@@ -11,7 +11,7 @@ use std::panic::resume_unwind;
 use std::thread;
 
 use bossctl::playground::cluster::Plan;
-use harness::{Bed, Edge, Line, boot_ns, until};
+use harness::{Bed, Edge, Line, boot_ns, until_closely};
 use nix::sys::signal::{Signal, kill};
 
 use crate::three;
@@ -66,7 +66,7 @@ fn freeze_bosses(timing: String, bosses: usize) -> Vec<u64> {
         bed.set_isolated(boss.index, true);
         // Another part of the last quarter in each run. A lease that is renewed has more left.
         let late_ms = lease_ms * (10 - run as u64 % 10) / 40;
-        until("a lease that is almost over", || {
+        until_closely("a lease that is almost over", || {
             let left_ms = bed.node(boss.index).status().ok()?.this.lease_left_ms;
             left_ms.is_none_or(|left_ms| left_ms < late_ms).then_some(())
         });

@@ -84,7 +84,7 @@ pub(crate) fn refused(answer: Result<Done, ClientError>, kind: RefusalKind) -> R
 pub(crate) fn leads_and_nobody_acts(bed: &mut Bed) -> usize {
     const RENEWALS: u32 = 10;
     let (mut count, mut last) = (0, None);
-    bed.until("a leader that goes on and on without a boss", |seen| {
+    bed.until_closely("a leader that goes on and on without a boss", |seen| {
         let leader = seen.iter().position(|seen| {
             seen.status().is_some_and(|status| status.this.standing == Standing::Leader)
         })?;
@@ -106,7 +106,7 @@ pub(crate) fn leads_and_nobody_acts(bed: &mut Bed) -> usize {
 /// Waits until the lease of this boss was renewed this often in the same epoch.
 pub(crate) fn renewals(bed: &mut Bed, boss: &Acting, often: u32) {
     let (mut count, mut last) = (0, None);
-    bed.until(&format!("{often} renewals of the lease of {}", boss.name), |seen| {
+    bed.until_closely(&format!("{often} renewals of the lease of {}", boss.name), |seen| {
         let status = seen[boss.index].status()?;
         let epoch = status.boss.as_ref().map(|boss| boss.epoch);
         assert_eq!(epoch, Some(boss.epoch), "{} did not stay boss", boss.name);

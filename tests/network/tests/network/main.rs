@@ -91,7 +91,7 @@ fn all_idle(site: &mut Site) {
 /// Waits until a leader has renewed its lease this often without a change of its epoch.
 fn renewals(site: &mut Site, boss: &Acting, often: u32) {
     let (mut count, mut left) = (0, None);
-    site.until(&format!("{often} renewals of the lease of {}", boss.name), |seen| {
+    site.until_closely(&format!("{often} renewals of the lease of {}", boss.name), |seen| {
         let status = seen[boss.index].status()?;
         let epoch = status.boss.as_ref().map(|boss| boss.epoch);
         assert_eq!(epoch, Some(boss.epoch), "{} did not stay boss", boss.name);

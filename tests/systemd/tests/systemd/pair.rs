@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use harness::judge::parse;
 use harness::store::{Mood, TIE, is_free};
-use harness::{Acting, Edge, agreed, boot_ns, until};
+use harness::{Acting, Edge, agreed, boot_ns, until, until_closely};
 use network::{Bounds, Firewall, RemoteStore};
 use systemd::{Packages, Site, Tree};
 
@@ -16,8 +16,8 @@ use crate::possible;
 /// The time to the store and back.
 const AWAY: Duration = Duration::from_millis(50);
 
-/// Boots two servers with their store, and starts bossd on them when no other test runs.
-fn start(tree: &Tree, packages: &Packages) -> (RemoteStore, Site, Acting) {
+/// Boots two servers with their store.
+fn prepare(tree: &Tree, packages: &Packages) -> (RemoteStore, Site) {
     let mut site = Site::configured_some(tree, packages, 2);
     let store = RemoteStore::start(site.lan()).expect("a store");
     store.set(Mood::Slow(AWAY));
@@ -37,10 +37,7 @@ END
              bossd --check && bossctl store check"
         ));
     });
-    site.alone();
-    site.start_all();
-    let boss = ready(&site);
-    (store, site, boss)
+    (store, site)
 }
 
 /// Waits until the other server could take over at once.
@@ -56,7 +53,7 @@ fn ready(site: &Site) -> Acting {
 /// Waits until the lease of the boss was renewed this often. It must stay boss.
 fn renewals(site: &Site, boss: &Acting, often: u32) {
     let (mut count, mut last) = (0, None);
-    until("renewals of the lease", || {
+    until_closely("renewals of the lease", || {
         let seen = site.seen();
         let status = seen[boss.index].status()?;
         let epoch = status.boss.as_ref().map(|boss| boss.epoch);
@@ -79,7 +76,11 @@ fn promoted_ns(site: &Site, boss: &Acting) -> u64 {
 #[test]
 fn the_other_of_two_servers_acts_soon_after_the_boss_has_lost_its_power() {
     let Some((tree, packages)) = possible() else { return };
-    let (_store, mut site, mut boss) = start(&tree, &packages);
+    let (_store, mut site) = prepare(&tree, &packages);
+    // Other machines would make the times longer.
+    site.alone();
+    site.start_all();
+    let mut boss = ready(&site);
     let report = site.machine(boss.index).done("bossd --check");
     let bounds = Bounds::parse(&report).unwrap_or_else(|| panic!("no bounds in {report}"));
     let often =
@@ -108,7 +109,9 @@ fn the_other_of_two_servers_acts_soon_after_the_boss_has_lost_its_power() {
 #[test]
 fn the_boss_of_two_servers_stays_if_a_link_or_the_store_is_lost() {
     let Some((tree, packages)) = possible() else { return };
-    let (store, site, boss) = start(&tree, &packages);
+    let (store, mut site) = prepare(&tree, &packages);
+    site.start_all();
+    let boss = ready(&site);
     store.set_link(false).expect("our own link");
     renewals(&site, &boss, 50);
     store.set_link(true).expect("our own link");
