@@ -106,13 +106,14 @@ fn an_executor_that_is_killed_in_the_middle_of_a_promote_leaves_nothing_of_its_u
         let begun = |host: &usize| site.machine(*host).run("pgrep -f '^sleep 4711'").success;
         site.others(first.index).into_iter().find(begun)
     });
+    // The next host promotes a moment after the kill.
+    site.at_once(|machine| drop(machine.done("rm -f /run/slow")));
     let machine = site.machine(slow);
-    machine.done("rm /run/slow && systemctl kill --kill-who=main --signal=KILL bossd");
+    machine.done("systemctl kill --kill-who=main --signal=KILL bossd");
     machine.logged("hooks of the last run are still running");
     machine.logged("demoted epoch");
     // What was started before the clean-up has ended when the clean-up has demoted.
     assert!(!machine.run("pgrep -f '^sleep 4711'").success);
-    site.at_once(|machine| drop(machine.done("rm -f /run/slow")));
     let second = site.boss_after(&first);
     no_units(site.machine(slow));
     site.judge(Some(&second));
