@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct ClusterFiles {
-    /// cluster.toml.
+    /// The text of cluster.toml, which all servers share.
     pub config: String,
     /// node.toml of some servers, by the names of the members.
     pub nodes: BTreeMap<String, String>,

@@ -23,7 +23,7 @@ pub enum Exit {
     Done = 0,
     /// The answer is no, the command failed, or DEGRADED.
     No = 1,
-    /// UNSAFE.
+    /// The status is UNSAFE: the guarantee of at most one boss is at risk.
     Unsafe = 2,
     /// The command line is invalid.
     Usage = 64,

@@ -53,7 +53,7 @@ pub fn colour_wanted(terminal: bool, no_color: Option<&OsStr>) -> bool {
     terminal && no_color.is_none_or(OsStr::is_empty)
 }
 
-/// Formats a duration.
+/// Formats a duration, rounded down to whole milliseconds.
 pub fn span(span: Duration) -> String {
     duration(u64::try_from(span.as_millis()).unwrap_or(u64::MAX))
 }

@@ -28,7 +28,7 @@ pub struct Explanation {
     pub if_lost: String,
 }
 
-/// One reason.
+/// One reason why a node is boss or is not.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Ground {
     /// The subject of the reason.

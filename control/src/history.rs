@@ -37,7 +37,7 @@ pub struct MemberChange {
     pub text: String,
 }
 
-/// One epoch.
+/// The record of one epoch: which node was boss, and why.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Entry {
     /// The fencing token.

@@ -82,7 +82,7 @@ pub const MAX_TEXT: usize = 48 * 1024;
 /// The longest duration of a drain or a pause, in seconds: a year. For more, set no end.
 pub const MAX_FOR_S: u64 = 366 * 24 * 60 * 60;
 
-/// `io.boss.Cluster.Drain`.
+/// The parameters of `io.boss.Cluster.Drain`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Drain {
@@ -96,7 +96,7 @@ pub struct Drain {
     pub for_s: Option<u64>,
 }
 
-/// `io.boss.Cluster.Undrain`.
+/// The parameters of `io.boss.Cluster.Undrain`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Undrain {
@@ -104,7 +104,7 @@ pub struct Undrain {
     pub node: Option<String>,
 }
 
-/// `io.boss.Cluster.Pause`.
+/// The parameters of `io.boss.Cluster.Pause`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Pause {
@@ -114,12 +114,12 @@ pub struct Pause {
     pub for_s: Option<u64>,
 }
 
-/// `io.boss.Cluster.Resume`.
+/// The parameters of `io.boss.Cluster.Resume`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Resume {}
 
-/// `io.boss.Cluster.Clear`.
+/// The parameters of `io.boss.Cluster.Clear`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Clear {
@@ -127,7 +127,7 @@ pub struct Clear {
     pub node: Option<String>,
 }
 
-/// `io.boss.Cluster.Resign`.
+/// The parameters of `io.boss.Cluster.Resign`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Resign {
@@ -135,7 +135,7 @@ pub struct Resign {
     pub force: Option<bool>,
 }
 
-/// `io.boss.Cluster.Switchover`.
+/// The parameters of `io.boss.Cluster.Switchover`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Switchover {
@@ -143,7 +143,7 @@ pub struct Switchover {
     pub to: String,
 }
 
-/// `io.boss.Cluster.Compare` and `io.boss.Cluster.Apply`.
+/// The parameters of `io.boss.Cluster.Compare` and `io.boss.Cluster.Apply`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Apply {
@@ -164,7 +164,7 @@ pub struct CompareReply {
     pub comparison: Comparison,
 }
 
-/// `io.boss.Cluster.ConfirmDead`.
+/// The parameters of `io.boss.Cluster.ConfirmDead`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ConfirmDead {
@@ -174,7 +174,7 @@ pub struct ConfirmDead {
     pub again: String,
 }
 
-/// `io.boss.Cluster.ForceNewCluster`.
+/// The parameters of `io.boss.Cluster.ForceNewCluster`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ForceNewCluster {
@@ -182,7 +182,7 @@ pub struct ForceNewCluster {
     pub cluster: String,
 }
 
-/// `io.boss.Cluster.Reload`.
+/// The parameters of `io.boss.Cluster.Reload`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Reload {
@@ -197,7 +197,7 @@ pub struct ReloadReply {
     pub reload: Option<ReloadOutcome>,
 }
 
-/// `io.boss.Cluster.Explain`.
+/// The parameters of `io.boss.Cluster.Explain`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Explain {
@@ -223,7 +223,7 @@ pub struct HooksReply {
     pub hooks: Hooks,
 }
 
-/// `io.boss.Cluster.PlanHooks`.
+/// The parameters of `io.boss.Cluster.PlanHooks`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PlanHooks {

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::interface::{Refusal, RefusalKind};
 use crate::model::Kind;
 
-/// `io.boss.Cluster.CreateToken`.
+/// The parameters of `io.boss.Cluster.CreateToken`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct CreateToken {
@@ -34,7 +34,7 @@ pub struct CreatedToken {
     pub address: String,
 }
 
-/// `io.boss.Cluster.RevokeToken`.
+/// The parameters of `io.boss.Cluster.RevokeToken`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct RevokeToken {

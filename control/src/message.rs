@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// `io.boss.Cluster.Say`.
+/// The parameters of `io.boss.Cluster.Say`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Say {

@@ -51,7 +51,7 @@ pub enum TaskState {
     Done,
 }
 
-/// `io.boss.Cluster.ChangeTask`.
+/// The parameters of `io.boss.Cluster.ChangeTask`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct ChangeTask {

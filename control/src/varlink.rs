@@ -172,7 +172,7 @@ pub fn encode<T: Serialize>(message: &T, max: usize) -> Result<Vec<u8>, FrameErr
     Ok(bytes)
 }
 
-/// Decodes a message.
+/// Parses the JSON of one message. The caller has already removed the final NUL byte.
 pub fn decode<T: DeserializeOwned>(message: &[u8]) -> Result<T, FrameError> {
     Ok(serde_json::from_slice(message)?)
 }

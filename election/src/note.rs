@@ -36,7 +36,7 @@ pub enum Note {
     WindowClosed { how: &'static str },
     /// This node's promote hooks start.
     Promoting { epoch: Epoch },
-    /// This node is boss.
+    /// The promote hooks have succeeded, so this node now acts as boss.
     BecameBoss { epoch: Epoch, votes: Vec<NodeId>, window: &'static str },
     /// This node's promote hooks failed.
     PromoteFailed { epoch: Epoch },
@@ -64,7 +64,7 @@ pub enum Note {
     Refreshed { term: Term, rule: &'static str },
     /// A version is committed (K1).
     Committed { version: Version },
-    /// A node is held off.
+    /// A node may not become boss until `span` has passed.
     HeldOff { node: NodeId, cause: HoldOffCause, span: Span },
     /// A hold-off is over.
     HoldOffEnded { node: NodeId },

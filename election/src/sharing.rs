@@ -224,7 +224,8 @@ impl Node {
         leader.progress.get(node)?.role.as_ref()
     }
 
-    /// T.
+    /// Returns how long the leader waits for a silent member to give up its role (T in G6). The
+    /// wait is longer while members may still act under an earlier timing.
     pub(crate) fn role_wait(&self) -> Span {
         let state = &self.hard.state;
         state.timing.role_wait().max(state.roles.patience)

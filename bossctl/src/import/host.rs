@@ -39,7 +39,7 @@ pub struct HostFile {
     pub owner: u32,
 }
 
-/// This machine.
+/// The machine on which the import runs. It need not be one of the imported servers.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Machine {
     /// One of the servers is this machine, so scripts are where keepalived has them. Otherwise only

@@ -124,7 +124,6 @@ pub(crate) fn restore_on_panic(tidy_up: impl Fn() + Send + Sync + 'static) {
     }));
 }
 
-/// Clears the screen.
 pub(crate) fn clear() {
     put(&commands(&[&Clear(ClearType::All)]));
 }

@@ -93,7 +93,7 @@ impl Addresses {
         Self { check, events, virtual_ips, begun, stage, before: None, reign: None }
     }
 
-    /// Handles a reload.
+    /// Takes over the virtual addresses of a reloaded configuration.
     pub(super) fn set_config(&mut self, config: &Config) {
         self.virtual_ips = config.virtual_ips().collect();
         if let Some(reign) = &mut self.reign {

@@ -33,7 +33,7 @@ impl LookUpProcesses {
         Self { user, spared, running: Arc::default(), results: Results::new() }
     }
 
-    /// Starts a look-up.
+    /// The answer arrives later, with the number `ask`. It is an error if too many look-ups run.
     pub(super) fn start(&self, ask: u64, question: Question) {
         let sender = self.results.sender();
         let reply = move |answer| sender(LookedUp { ask, answer });

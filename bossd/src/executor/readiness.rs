@@ -63,7 +63,7 @@ pub(super) struct HookCheckInput {
     run_directory: PathBuf,
 }
 
-/// The result of a check.
+/// What one inspection of the hook files has found.
 struct HookCheckResult {
     files: Vec<HookFile>,
     skipped_hooks: Vec<SkippedHook>,
@@ -114,7 +114,7 @@ impl Readiness {
         is_late.then(|| Err(self.does_not_answer(AT_START)))
     }
 
-    /// Takes the result of a check.
+    /// Stores the hook files that a check has found, and logs new problems with them.
     fn take(&mut self, seen: HookCheckResult) -> Result<(), String> {
         let HookCheckResult { mut files, skipped_hooks, verdict, changed } = seen;
         if changed != self.changed {

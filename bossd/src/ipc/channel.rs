@@ -74,7 +74,7 @@ async fn write_all<T: Serialize>(
     }
 }
 
-/// The frame of a message.
+/// Encodes a message and puts its length before it, as four bytes in little-endian order.
 pub fn to_frame<T: Serialize>(message: &T) -> Vec<u8> {
     let body = to_bytes(message);
     let length = u32::try_from(body.len()).expect("far below MAX_FRAME");

@@ -4,7 +4,6 @@
 use control::model::{Kind, Member, Presence};
 use serde::{Deserialize, Serialize};
 
-/// One member.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ListedMember {
     pub name: String,

@@ -16,7 +16,6 @@ use tracing_subscriber::fmt::time::FormatTime;
 use super::HOOK_OUTPUT;
 use crate::journal;
 
-/// One event.
 #[derive(Debug)]
 pub(super) struct LogEvent {
     metadata: &'static Metadata<'static>,

@@ -19,7 +19,7 @@ pub struct SettingsDoc {
     /// An extension of the message.
     #[serde(skip)]
     beyond: Option<PolicyExtension>,
-    /// Another one.
+    /// A second extension of the message.
     #[serde(skip)]
     roles: Vec<RoleDoc>,
     /// Another one: see [`profile_beyond`].

@@ -107,7 +107,7 @@ pub fn checksum(header: &str, body: &str) -> u32 {
     hasher.finalize()
 }
 
-/// Parses a state file.
+/// Checks the header, the format number and the checksum, then decodes the content.
 pub fn parse(text: &str) -> Result<Stored, StateFileError> {
     let (header, rest) = text.split_once('\n').ok_or(StateFileError::NoHeader)?;
     let mut words = header.split(' ');

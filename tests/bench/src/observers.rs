@@ -57,7 +57,6 @@ const SETTLES: Duration = Duration::from_secs(10);
 /// The events that can wait for an observer.
 const WAITING: usize = 64;
 
-/// Runs this part.
 pub fn run(settings: &Settings, part: &mut Part) -> anyhow::Result<()> {
     if !settings.has("boss") {
         return Ok(());

@@ -83,7 +83,6 @@ impl Part {
         }
     }
 
-    /// Adds a value.
     pub fn add(&mut self, contender: &str, what: &str, value: f64) {
         // JSON cannot store infinity.
         assert!(value.is_finite(), "{contender}, {what}: {value}");

@@ -33,7 +33,6 @@ impl<'a> Draw<'a> {
         of[self.below(of.len())]
     }
 
-    /// A random bool.
     pub fn flag(&mut self) -> bool {
         self.byte() & 1 == 1
     }

@@ -30,7 +30,6 @@ pub mod trio;
 pub mod values;
 pub mod wire;
 
-/// One fuzz target.
 #[derive(Clone, Copy, Debug)]
 pub struct Target {
     /// The name of its directory in `corpus`.

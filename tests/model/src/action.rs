@@ -14,7 +14,7 @@ pub(crate) enum Which {
     Bag(usize),
 }
 
-/// An action.
+/// One step that leads from a state of the model to the next.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Action {
     Deliver(Which),

@@ -22,7 +22,7 @@ pub(crate) struct Parcel {
     pub(crate) envelope: Envelope,
 }
 
-/// Running hooks.
+/// Hooks that have started and not yet ended.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub(crate) enum Run {
     Promote,

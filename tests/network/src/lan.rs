@@ -107,7 +107,6 @@ impl Lan {
         self.bridge.ip(&format!("link set {} {state}\n", port(host)))
     }
 
-    /// Applies these rules.
     pub fn set_firewall(&self, firewall: &Firewall) -> Result<(), String> {
         let of = |host: usize| {
             let words = ["netns", "exec", self.hosts[host].name(), "nft", "-f", "-"];

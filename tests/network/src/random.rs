@@ -31,7 +31,6 @@ impl Random {
         self.next() % 100 < percent
     }
 
-    /// Shuffles a slice.
     pub(crate) fn shuffle<T>(&mut self, things: &mut [T]) {
         for last in (1..things.len()).rev() {
             things.swap(last, self.below(last + 1));

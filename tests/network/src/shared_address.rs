@@ -49,7 +49,6 @@ struct Seen {
 }
 
 impl SharedAddress {
-    /// Starts the watch.
     pub fn watch(lan: &Lan) -> Result<Self, String> {
         let mut watch = Self {
             seen: Arc::default(),

@@ -61,9 +61,9 @@ faults! {
     /// Pre-votes, votes and their replies arrive late, so a candidate can win after another one has
     /// won.
     Straggle = "straggle",
-    /// Writes take long.
+    /// Writes to the disk of one host are delayed for a while.
     DiskSlow = "disk-slow",
-    /// A disk is full.
+    /// A host cannot write to its disk for a while, because no space is left.
     DiskFull = "disk-full",
     /// An fsync fails: the elector ends, and it is unknown whether the write is on disk.
     DiskError = "disk-error",
@@ -74,11 +74,11 @@ faults! {
     Wipe = "wipe",
     /// Messages between elector and executor arrive late.
     ChannelSlow = "channel-slow",
-    /// Hooks take long.
+    /// A run of hooks may take longer than usual, with a chance of 30 %.
     HookSlow = "hook-slow",
-    /// Hooks fail.
+    /// A run of hooks ends with a failure, with a chance of 20 %.
     HookFail = "hook-fail",
-    /// Hooks hang.
+    /// A run of hooks never ends by itself, with a chance of 15 %.
     HookHang = "hook-hang",
     /// Hooks leave children behind which left the process group, so killing them takes longer.
     HookEscape = "hook-escape",

@@ -10,7 +10,7 @@ use crate::machine::is_left;
 /// A hierarchy of control groups.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Mount {
-    /// Its mount point.
+    /// The directory at which the hierarchy is mounted.
     pub(crate) at: PathBuf,
     /// Version 2: one hierarchy with every controller that no other hierarchy has.
     pub(crate) unified: bool,

@@ -20,7 +20,7 @@ pub(crate) enum What {
     Escalate,
 }
 
-/// Hooks that run.
+/// Hooks that have started and not yet ended.
 pub(crate) struct Run {
     pub(crate) id: u64,
     pub(crate) what: What,

@@ -39,7 +39,7 @@ const CHUNK: usize = 4096;
 /// The pause after the system refused a connection, most likely because no descriptors are left.
 const ACCEPT_PAUSE: Span = Span::from_millis(100);
 
-/// The time limits.
+/// How long the control server waits for clients and for the parts that it depends on.
 #[derive(Clone, Copy, Debug)]
 pub struct ControlLimits {
     /// For a client to send its next call or to read a reply. After that, it is disconnected.

@@ -52,7 +52,8 @@ pub(super) struct ReceivedAnnouncement {
 }
 
 impl Announcement {
-    /// Returns the datagram.
+    /// Signs the announcement and adds the certificate chain. Fails if the key cannot sign it, or
+    /// if the datagram would be too long.
     pub(super) fn to_datagram(&self, key: &CertifiedKey) -> Result<Vec<u8>, String> {
         let content = encode(self, &Extensions::new());
         let signer = key.key.choose_scheme(SCHEMES);

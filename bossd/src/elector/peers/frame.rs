@@ -55,7 +55,7 @@ impl Frame {
         Ok(bytes)
     }
 
-    /// Decodes a datagram.
+    /// Splits a datagram into header and body. The body is not decoded yet.
     pub fn from_datagram(bytes: &[u8]) -> Result<Self, FrameError> {
         let (header, body) =
             bytes.split_first_chunk().ok_or(FrameError::TooShort { size: bytes.len() })?;

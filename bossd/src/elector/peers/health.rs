@@ -50,7 +50,7 @@ pub struct Health {
     pub observers: Option<Arc<[u8]>>,
 }
 
-/// A problem.
+/// A problem that a node reports to its peers, so that their status shows it too.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct HealthAlarm {
     /// The cluster's guarantee is at risk: the level is UNSAFE, not DEGRADED.

@@ -55,7 +55,7 @@ pub(super) enum WriterMode {
 /// Whether a peer would get a message now.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reach {
-    /// It would.
+    /// The peer would get the message.
     Ready,
     /// It is not connected.
     Away,

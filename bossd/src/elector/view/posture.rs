@@ -58,7 +58,7 @@ pub fn present(status: &Status, now: Moment) -> Status {
     shown
 }
 
-/// Judges a status.
+/// Decides whether the cluster is SAFE, DEGRADED or UNSAFE, and collects the reasons.
 #[must_use]
 pub fn judge(status: &Status) -> Posture {
     let mut found = Vec::new();

@@ -29,7 +29,6 @@ use crate::executor::runner::tree::{Spared, SparedGuard, Watched};
 use crate::hooks::plan::PATH;
 use crate::hooks::trust;
 
-/// What to run.
 #[derive(Debug, Clone)]
 pub(super) struct WorkerProgram {
     /// The full path and the arguments.
@@ -319,7 +318,7 @@ thread_local! {
     static HELD: RefCell<Vec<(Watched, SparedGuard)>> = const { RefCell::new(Vec::new()) };
 }
 
-/// The output so far.
+/// Keeps the last lines of a program's output, and passes each line to the follower.
 #[derive(Debug, Default)]
 struct OutputSoFar {
     lines: VecDeque<String>,
@@ -378,7 +377,7 @@ async fn read(pipe: Option<impl AsyncRead + Unpin>, said: &RefCell<OutputSoFar>,
     said.borrow_mut().add(&line);
 }
 
-/// As in keepalived.
+/// The time from SIGTERM to SIGKILL, as in keepalived.
 const UNTIL_KILL: Span = Span::from_secs(2);
 /// The output is already in the pipe when a program ends.
 const DRAIN: Span = Span::from_millis(5);

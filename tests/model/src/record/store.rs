@@ -34,7 +34,7 @@ impl World {
         Some(())
     }
 
-    /// N6
+    /// A follower adopts a newer cluster state from the record (N6).
     pub(super) fn adopts_from_record(&self, state: &mut State, name: Name) -> Option<()> {
         let record = *state.record(name)?;
         let (me, theirs) = (&mut state[name], record.document);
@@ -49,7 +49,7 @@ impl World {
         Some(())
     }
 
-    /// N2, N3
+    /// A node asks the record for its vote (N2, N3).
     pub(super) fn asks_record_for_vote(&self, state: &mut State, name: Name) -> Option<()> {
         let record = *state.record(name)?;
         let me = &state[name];
@@ -64,7 +64,7 @@ impl World {
         self.sends(state, name, Purpose::Vote, record.life)
     }
 
-    /// N4
+    /// A node writes a promise to the record (N4).
     pub(super) fn writes_promise(&self, state: &mut State, name: Name) -> Option<()> {
         let record = *state.record(name)?;
         let me = &state[name];

@@ -4,9 +4,9 @@
 pub enum Fault {
     /// A host, usually the boss's, loses its power.
     PowerLoss,
-    /// SIGKILL.
+    /// The elector gets SIGKILL.
     KillElector,
-    /// SIGKILL.
+    /// The executor gets SIGKILL.
     KillExecutor,
     /// SIGKILL of both processes; a service manager cleans up.
     KillBoth,

@@ -39,7 +39,6 @@ pub(crate) fn as_units(machine: &Machine) {
         .done("printf '[hooks]\\nrunner = \"systemd\"\\n' >/etc/boss/node.toml && bossd --check");
 }
 
-/// Installs a hook.
 pub(crate) fn install(machine: &Machine, name: &str, text: &str) {
     let path = format!("/etc/boss/hooks.d/{name}");
     fs::write(machine.path(&path), text).expect("our own disk");
