@@ -33,7 +33,7 @@ fn without_a_daemon_it_is_69_and_says_what_to_do() {
     ] {
         expect(&bossctl(&missing, verb), 69, "systemctl start bossd");
     }
-    drop(UnixListener::bind(&missing).expect("a socket that nobody serves any more"));
+    drop(UnixListener::bind(&missing).expect("a socket that no process serves any more"));
     expect(&bossctl(&missing, &["status"]), 69, "--socket");
 }
 

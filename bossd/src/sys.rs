@@ -196,14 +196,14 @@ mod tests {
     fn capabilities_are_given_up_by_one_thread_and_what_it_starts() {
         let before = capabilities();
         let given_up = std::thread::spawn(|| {
-            drop_capabilities(0).expect("nobody is kept from that");
+            drop_capabilities(0).expect("any thread may drop capabilities");
             let of_the_next = std::thread::spawn(capabilities).join().expect("it ends");
             (capabilities(), of_the_next)
         });
         assert_eq!(given_up.join().expect("it ends"), (Some(0), Some(0)));
         assert_eq!(capabilities(), before, "those of the others are left alone");
         let port = std::thread::spawn(|| {
-            drop_capabilities(PORTS).expect("nobody is kept from that");
+            drop_capabilities(PORTS).expect("any thread may drop capabilities");
             capabilities()
         });
         let kept = before.map(|set| set & PORTS);

@@ -12,7 +12,7 @@ pub trait Files {
     /// Returns the names in a directory, sorted by their bytes, as glob(3) does.
     fn names(&self, directory: &Path) -> io::Result<Vec<String>>;
 
-    /// Returns whether anybody may execute a file. keepalived does not include such files.
+    /// Returns whether any user may execute a file. keepalived does not include such files.
     fn is_executable(&self, _path: &Path) -> bool {
         false
     }

@@ -157,7 +157,7 @@ mod tests {
         for (now_ms, left) in [(1_000, 380), (1_080, 300), (9_000, 0)] {
             let row = row(&hands("beta"), Some(&boss), Some(&boss.status), now_ms);
             assert_eq!(row.own.expect("it answers").lease_ms, Some((left, 400)));
-            assert!(row.link.is_none(), "nobody sees itself over a link");
+            assert!(row.link.is_none(), "a node has no link to itself");
         }
     }
 

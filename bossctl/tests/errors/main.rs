@@ -71,7 +71,7 @@ fn daemon(table: &mut Table) {
     // The command waits up to 15 seconds. Do the same here with a shorter timeout.
     let listener = UnixListener::bind(table.path("silent")).expect("a socket");
     let client = Client::connect(&table.path("silent"), Duration::from_millis(20));
-    let error = client.and_then(|mut client| client.status()).expect_err("nobody answers");
+    let error = client.and_then(|mut client| client.status()).expect_err("no daemon answers");
     let failure = Failure::from(error);
     let code = failure.exit() as i32;
     assert_eq!(code, 69);

@@ -225,7 +225,7 @@ pub(crate) mod tests {
         let question = Question::Host("beta:7".to_owned());
         for _ in 0..3 {
             let late = look_ups.ask(question.clone(), Span::from_millis(1)).await;
-            assert!(late.expect_err("nobody answers").contains("no answer within"));
+            assert!(late.expect_err("no answer arrives").contains("no answer within"));
         }
         assert_eq!(*asked.lock().expect("whole"), [(1, question)]);
         let found = vec!["192.0.2.7:7".parse().expect("an address")];

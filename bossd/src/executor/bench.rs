@@ -90,7 +90,7 @@ impl Bench {
         let spared = Spared::default();
         let (network, network_news) = Network::new(false);
         Environment {
-            _lock: lock::take(&config.node.run_directory).expect("nobody else has it"),
+            _lock: lock::take(&config.node.run_directory).expect("the lock is free"),
             runner: Rc::new(Runner::Direct(Direct::new(spared.clone()).expect("a thread"))),
             runner_in_use: RunnerInUse { runner: "direct".to_owned(), why: "a test".to_owned() },
             config: Rc::new(config),

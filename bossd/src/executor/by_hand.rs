@@ -180,7 +180,7 @@ mod tests {
         let directory = tempfile::tempdir().expect("a directory");
         let directory = directory.path();
         acting(directory, 7);
-        assert_eq!(take(directory), None, "nobody said anything");
+        assert_eq!(take(directory), None, "no declaration was made");
         let me = std::process::id();
         for (epoch, pid, wanted) in [(6, me, None), (7, u32::MAX, None), (7, me, Some(Epoch(7)))] {
             said(directory, epoch, pid);

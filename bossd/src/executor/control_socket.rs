@@ -89,7 +89,7 @@ mod tests {
     fn a_socket_belongs_to_the_process_that_listens_and_a_left_one_to_none() {
         let home = tempfile::tempdir().expect("a directory");
         let path = home.path().join("control.sock");
-        assert_eq!(listener_of(&path), None, "there is none");
+        assert_eq!(listener_of(&path), None, "the socket does not exist");
         let listener = UnixListener::bind(&path).expect("ours");
         assert_eq!(listener_of(&path), Some(std::process::id().cast_signed()));
         drop(listener);

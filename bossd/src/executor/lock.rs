@@ -157,7 +157,7 @@ mod tests {
     fn held(path: &Path, text: &str) -> Flock<File> {
         fs::write(path, text).expect("ours");
         let held = Flock::lock(File::open(path).expect("ours"), FlockArg::LockExclusive);
-        held.expect("nobody has it")
+        held.expect("the lock is free")
     }
 
     fn one_that_is_gone() -> u32 {
@@ -169,7 +169,7 @@ mod tests {
     #[test]
     fn a_running_holder_of_the_lock_keeps_others_out() {
         let home = tempfile::tempdir().expect("a directory");
-        let lock = take(home.path()).expect("nobody has it");
+        let lock = take(home.path()).expect("the lock is free");
         assert!(matches!(take(home.path()), Err(ExecutorError::Running(_))));
         assert!(is_held(home.path()));
         drop(lock);

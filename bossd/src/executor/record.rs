@@ -111,7 +111,7 @@ mod tests {
         let home = tempfile::tempdir().expect("a directory");
         let record = Record::of_followers(home.path());
         assert!(record.read().is_empty());
-        record.forget().expect("there is none");
+        record.forget().expect("a missing record is not an error");
         let units =
             |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect::<Vec<_>>();
         record.keep(&units(&["b.service", "-x.service", "a/b.service", ""])).expect("writable");

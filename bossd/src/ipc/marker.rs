@@ -171,7 +171,7 @@ mod tests {
     fn an_open_marker_shows_later_records_until_the_file_is_replaced() {
         let directory = tempfile::tempdir().expect("a directory");
         let marker = MarkerFile::new(directory.path());
-        assert_eq!(marker.open().read(), Marker::Unreadable, "there is none");
+        assert_eq!(marker.open().read(), Marker::Unreadable, "the marker does not exist");
         marker.reserve(Epoch(3)).expect("writable");
         let open = marker.open();
         assert_eq!(open.read(), Marker::Idle { epoch: Epoch(3) });

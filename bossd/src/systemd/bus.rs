@@ -132,7 +132,7 @@ mod tests {
         let begun = clock::now();
         let silent =
             within("nobody", "hello", patience, std::future::pending::<zbus::Result<()>>());
-        let text = silent.await.expect_err("nobody answers").to_string();
+        let text = silent.await.expect_err("no answer arrives").to_string();
         assert_eq!(text, "nobody does not answer within 20 ms (hello)");
         assert!(begun.elapsed(clock::now()) >= patience);
     }

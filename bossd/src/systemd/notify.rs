@@ -199,13 +199,13 @@ mod tests {
     fn a_name_that_is_no_file_is_reached_too_and_a_manager_that_is_gone_is_an_error() {
         let name = format!("boss-test-{}", std::process::id());
         let address = SocketAddr::from_abstract_name(&name).expect("a name");
-        let manager = UnixDatagram::bind_addr(&address).expect("nobody else has it");
+        let manager = UnixDatagram::bind_addr(&address).expect("the address is free");
         manager.set_nonblocking(true).expect("ours");
         let mut notifier = notifier(format!("@{name}").as_bytes());
         notifier.say(&[NotifyState::Stopping]).expect("it is there");
         assert_eq!(read_all(&manager), ["STOPPING=1\n"]);
         drop(manager);
-        notifier.say(&[NotifyState::Ready]).expect_err("nobody is there");
+        notifier.say(&[NotifyState::Ready]).expect_err("the manager is gone");
         assert!(notifier.waiting.is_empty());
     }
 }

@@ -88,7 +88,7 @@ fn refuse(instance: &Instance, is_strict: bool, needs_address: bool, remarks: &m
     }
 }
 
-/// Reads `authentication` only for what is wrong with it. A password is of no use to anybody.
+/// Reads `authentication` only for what is wrong with it. The password is not needed.
 fn tell_authentication(lines: &mut Lines, remarks: &mut Remarks) {
     for line in lines.take_all("authentication") {
         let inside = line.statement.block.as_deref().unwrap_or_default();

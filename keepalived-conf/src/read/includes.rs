@@ -170,7 +170,7 @@ fn names(files: &dyn Files, directory: &Path) -> io::Result<Vec<String>> {
     files.names(or_here(directory))
 }
 
-/// An empty path is this directory, but nobody can open it.
+/// An empty path means the current directory, but the system cannot open it.
 fn or_here(path: &Path) -> &Path {
     if path.as_os_str().is_empty() { Path::new(".") } else { path }
 }

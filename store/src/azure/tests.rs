@@ -54,7 +54,7 @@ fn only_a_blob_that_was_to_be_created_can_exist_already() {
 #[test]
 fn a_lease_is_no_change() {
     let Err(Failure::Refused(why)) = Azure::swapped(&response(412, "LeaseIdMissing"), false) else {
-        panic!("nobody has changed the blob")
+        panic!("no other writer has changed the blob")
     };
     assert!(why.contains("holds a lease"), "{why}");
 }

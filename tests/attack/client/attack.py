@@ -74,7 +74,7 @@ def garbage(job):
 
 def endless(job):
     """Gets in as a member, and sends all that the limits allow, for as long as told: frames of a kind
-    that nobody knows, which are no fault, or as many datagrams."""
+    that no node knows, which are no fault, or as many datagrams."""
     it = peer(job)
     it.connect()
     it.until(lambda: it.shaken, 5)

@@ -17,7 +17,7 @@ pub fn run(bytes: &[u8]) {
     assert!(count(&tree.statements) <= 20_000, "there is a largest number of statements");
     assert!(depth(&tree.statements) <= 64, "there is a largest number of blocks in each other");
     let server = meaning::of(&tree);
-    assert!(server.findings.len() <= 501, "nobody reads more findings");
+    assert!(server.findings.len() <= 501, "the number of findings is limited");
     assert!(
         server.findings.iter().all(|finding| !finding.text.is_empty()),
         "each one says something"

@@ -12,7 +12,7 @@ use election::Mutant;
 use fuzz::{TARGETS, Target, sabotage};
 
 fn fails(target: Target, input: &[u8], mutant: Option<Mutant>) -> bool {
-    // These panics are what is wanted; nobody reads them.
+    // These panics are expected, so they are not printed.
     let hook = take_hook();
     set_hook(Box::new(|_| {}));
     sabotage::set(mutant);

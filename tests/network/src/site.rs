@@ -305,7 +305,7 @@ impl Site {
         let doubles = done(self.address.doubles());
         assert!(doubles.is_empty(), "two hosts had the shared address: {}", doubles[0]);
         let (questions, looks) = self.address.effort();
-        assert!(questions > 0 && looks > 0, "nobody watched the shared address");
+        assert!(questions > 0 && looks > 0, "the shared address was not watched");
         effects
     }
 }

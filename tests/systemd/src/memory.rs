@@ -248,7 +248,7 @@ mod tests {
         let mut neighbour = Command::new("sleep").arg("60").spawn().expect("sleep");
         let input = std::sync::Mutex::new(asks.stdin.take());
         let before = memory.killed();
-        let go = || drop(input.lock().expect("nobody panics").take());
+        let go = || drop(input.lock().expect("no thread panics").take());
         memory.run_out(&[asks.id().to_string()], go, || {
             let status = asks.wait().expect("our child");
             assert_eq!(std::os::unix::process::ExitStatusExt::signal(&status), Some(9));

@@ -4,7 +4,7 @@
 //!
 //! [`Cluster`] is the state, and what happens next is an [`Event`] in its queue. The traits of the
 //! [`prelude`] are the behaviour that all worlds share. A world implements [`Environment`] for what
-//! differs: how long things take, how they end, and who watches. Two worlds do so: the election's
+//! differs: how long things take, how they end, and what observes them. Two worlds do so: the election's
 //! scripts (`election/tests/script`), with fixed times, and the simulator (`tests/simulate`), which
 //! draws them from a seed.
 #![forbid(unsafe_code)]

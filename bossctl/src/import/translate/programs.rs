@@ -1,4 +1,4 @@
-//! The scripts and programs that keepalived runs: who runs them, and what is wrong with them.
+//! The scripts and programs that keepalived runs: their user, and what is wrong with them.
 
 use std::path::Path;
 use std::sync::Arc;

@@ -197,7 +197,7 @@ fn an_unlisted_system_call_fails_with_enosys_so_that_libc_falls_back() {
     let file = File::create(state.path().join("file")).expect("ours");
     let tried = inside(state.path(), move || file.set_modified(std::time::SystemTime::UNIX_EPOCH));
     let Some(tried) = tried else { return };
-    let refused = tried.expect_err("nobody here sets the times of a file").raw_os_error();
+    let refused = tried.expect_err("the elector may not set the times of a file").raw_os_error();
     assert_eq!(refused.map(Errno::from_raw), Some(Errno::ENOSYS));
 }
 

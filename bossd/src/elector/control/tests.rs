@@ -213,7 +213,7 @@ fn a_reload_is_answered_when_it_is_done_or_at_once_and_is_not_for_readers() {
     let mut bed = Bed::new(owner(), ControlLimits::default());
     assert_eq!(bed.client().reload(false).expect("handed on"), Value::Null);
     let asked = bed.reloads.blocking_recv().expect("asked for");
-    assert!(asked.reply.is_none(), "nobody waits");
+    assert!(asked.reply.is_none(), "no client waits");
     let mut client = bed.client();
     let waits = std::thread::spawn(move || client.reload(true));
     let asked = bed.reloads.blocking_recv().expect("asked for");

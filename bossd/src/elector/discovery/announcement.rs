@@ -1,5 +1,5 @@
 //! An announcement: a datagram that tells where a server can be reached, signed with the key of its
-//! certificate. Anyone can send one, so nothing in it counts before [`ReceivedAnnouncement::check`].
+//! certificate. Any host can send one, so nothing in it counts before [`ReceivedAnnouncement::check`].
 
 use std::net::SocketAddr;
 
@@ -46,7 +46,7 @@ struct Signed {
 #[derive(Debug)]
 pub(super) struct ReceivedAnnouncement {
     pub(super) announcement: Announcement,
-    /// The node that the certificate names. Anyone can claim it until the certificate is checked.
+    /// The node that the certificate names. It is only a claim until the certificate is checked.
     pub(super) sender: Identity,
     signed: Signed,
 }

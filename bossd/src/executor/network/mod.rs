@@ -333,7 +333,7 @@ mod tests {
         let mut gone = network.remove(Epoch(7));
         assert_eq!(wake.read(), Ok(1));
         assert!(matches!(orders.recv(), Ok(NetworkOrder::Remove { epoch: Epoch(7), .. })));
-        assert!(gone.try_recv().is_err(), "nobody has carried it out");
+        assert!(gone.try_recv().is_err(), "the order has not been carried out");
         drop(orders);
         let set = network.set(Epoch(8), Moment::default(), Vec::new());
         assert!(set.blocking_recv().is_err());
@@ -346,7 +346,7 @@ mod tests {
         network.clean_up(Vec::new(), true).expect("nothing to do");
         assert!(network.link.get().is_none());
         assert_eq!(network.remove(Epoch(7)).blocking_recv(), Ok(Ok(())));
-        assert!(network.prepare().blocking_recv().is_err(), "nobody could set an address");
+        assert!(network.prepare().blocking_recv().is_err(), "no thread could set an address");
     }
 
     /// This needs no privileges, and changes nothing on this host.

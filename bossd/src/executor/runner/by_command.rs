@@ -220,6 +220,6 @@ mod tests {
         assert_eq!(said("loaded", "failed", 0, 0), Some(UnitExit::Unknown));
         assert_eq!(said("loaded", "activating", 0, 0), None);
         assert_eq!(said("loaded", "deactivating", 1, 0), None);
-        assert_eq!(parse_end(""), None, "nobody has answered");
+        assert_eq!(parse_end(""), None, "the answer is empty");
     }
 }

@@ -200,7 +200,7 @@ mod tests {
             // Postponed, as by a turn of the loop.
             lifeline.set(now, Some(FreezeLimit { end: now.plus(LEFT.times(2)), turn: None }));
             nix::sys::signal::raise(Signal::SIGSTOP).expect("this process");
-            unreachable!("nobody has it go on");
+            unreachable!("no process sends SIGCONT");
         }
         let begun = clock::now();
         let mut child = Command::new(std::env::current_exe().expect("this program"))

@@ -29,7 +29,7 @@ fn thousands_of_half_open_handshakes_from_elsewhere() {
     job["seconds"] = json!(SECONDS);
     let seen = attack(&job);
     assert!(seen["begun"].as_u64().is_some_and(|begun| begun > 3_000), "hardly a flood: {seen}");
-    assert!(seen["answers"].as_u64().is_some_and(|count| count > 0), "nobody answered: {seen}");
+    assert!(seen["answers"].as_u64().is_some_and(|count| count > 0), "no node answered: {seen}");
     siege.stands(&seen);
 }
 

@@ -17,7 +17,7 @@ fn refused(siege: &Siege, job: &Value, words: &str) -> Value {
     for _ in 0..ATTEMPTS {
         seen = attack(job);
         assert_eq!(seen["welcome"], false, "{seen}");
-        assert!(seen["closed"].is_string(), "nobody ended it: {seen}");
+        assert!(seen["closed"].is_string(), "the connection was not closed: {seen}");
         assert_eq!(seen["tickets"], 0, "there is something to resume with: {seen}");
     }
     siege.bed.logged(crate::siege::VICTIM, words);

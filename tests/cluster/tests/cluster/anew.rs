@@ -56,7 +56,7 @@ fn the_last_of_three_goes_on_alone_and_refuses_the_others() {
     for index in (0..3).filter(|index| *index != last) {
         bed.logged(index, "the cluster was founded anew");
     }
-    bed.until("nobody else acts", |seen| {
+    bed.until("no other node acts", |seen| {
         let others = seen.iter().enumerate().filter(|(index, _)| *index != last);
         let idle = others.filter_map(|(_, seen)| seen.status()).filter(|it| it.boss.is_none());
         (idle.count() == 2 && acting(seen).as_ref() == Some(&boss)).then_some(())

@@ -77,7 +77,7 @@ fn a_drained_boss_hands_over_and_stays_out_until_undrained() {
     assert_eq!(drained(&status), Some(true));
     let undrain = Undrain { node: Some(first.name.clone()) };
     bed.client(third.index).undrain(&undrain).expect("it is drained");
-    bed.until("nobody drained and the node eligible again", |seen| {
+    bed.until("no node drained and the node eligible again", |seen| {
         let told = seen.iter().filter_map(Seen::status).all(|it| drained(it) == Some(false));
         let eligible = seen[first.index].status().is_some_and(|it| it.this.eligible);
         (told && eligible).then_some(())

@@ -180,7 +180,7 @@ fn a_frozen_executor_is_ended_soon_after_its_permit_and_its_stand_in_demotes() {
     let from_ns = boot_ns();
     kill(executor, Signal::SIGSTOP).expect("stopped");
     let ended = bed.gone(before.index).expect("ended");
-    assert_eq!(ended.signal(), Some(Signal::SIGKILL as i32), "nobody had it go on: {ended}");
+    assert_eq!(ended.signal(), Some(Signal::SIGKILL as i32), "no process sent it SIGCONT: {ended}");
     let took_ms = (demoted(&bed, &before) - from_ns) / 1_000_000;
     println!("{took_ms} ms from the freeze to the end of the demote");
     assert!(took_ms < timing.lease_ms + timing.fence_ms, "{took_ms} ms");

@@ -170,7 +170,7 @@ fn an_answered_drain_survives_changes_of_the_leader() {
                 });
             }
         }
-        assert!(kills > 0, "the orders were carried out before anybody was killed");
+        assert!(kills > 0, "the orders were carried out before any process was killed");
         operator.join().expect("no panic")
     });
     assert!(orders >= ROUNDS);

@@ -16,7 +16,7 @@ fn the_voter_of_the_highest_priority_becomes_boss() {
     let boss = bed.boss();
     assert_eq!(boss.name, "gamma");
     let effects = bed.judge(Some(&boss));
-    assert_eq!(effects.len(), 1, "nobody else was boss before: {effects:?}");
+    assert_eq!(effects.len(), 1, "no other node was boss before: {effects:?}");
 }
 
 #[test]

@@ -103,7 +103,7 @@ fn a_promote_that_hangs_and_forks_away_is_killed_whole_and_its_hold_off_can_be_c
     let asked = 3 - boss.index;
     let (code, said) = ctl(&bed, asked, &["clear", "alpha"]);
     assert_eq!((code, said.as_str()), (Some(0), "alpha is no longer held off\n"));
-    bed.until("nobody is held off", |seen| {
+    bed.until("no node is held off", |seen| {
         let free = |status: &Status| status.members.iter().all(|one| one.held_off.is_none());
         seen.iter().all(|node| node.status().is_some_and(free)).then_some(())
     });

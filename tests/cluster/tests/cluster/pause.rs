@@ -78,7 +78,7 @@ fn while_paused_a_boss_that_loses_its_lease_demotes_and_does_not_return() {
     });
     leads_and_nobody_acts(&mut bed);
     let effects = bed.judge(None);
-    assert_eq!(effects.len(), 1, "nobody was boss again: {effects:?}");
+    assert_eq!(effects.len(), 1, "no node was boss again: {effects:?}");
     bed.client(before.index).resume().expect("accepted");
     let after = bed.boss_after(&before);
     bed.judge(Some(&after));

@@ -43,6 +43,6 @@ fn a_worker_that_ends_or_hangs_is_replaced_and_checks_fail_only_while_none_answe
         log.lines().filter(|line| line.contains("the check web fails")).collect();
     assert!(failures.len() == 1 && failures[0].contains("that runs the checks"), "{failures:?}");
 
-    assert_eq!(bed.boss(), boss, "nobody else could be boss");
+    assert_eq!(bed.boss(), boss, "no other node could be boss");
     bed.judge(Some(&boss));
 }

@@ -368,7 +368,10 @@ impl Judge {
             let others = members.voting().filter(|voter| **voter != self.me);
             let others = others.filter_map(|voter| self.acked.get(voter));
             let enough = others.filter(|promised| clock(promised) >= clock(&until)).count();
-            assert!(enough + 1 >= members.quorum(), "L1: a lease until {until:?} that nobody gave");
+            assert!(
+                enough + 1 >= members.quorum(),
+                "L1: a lease until {until:?} that no majority gave"
+            );
         }
     }
 

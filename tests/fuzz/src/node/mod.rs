@@ -375,7 +375,9 @@ impl Bench {
                     self.judge.notes(self.now, &note);
                     assert!(!note.to_string().is_empty());
                 }
-                Effect::Answer { id, .. } => assert!(id <= self.commands, "answers nobody"),
+                Effect::Answer { id, .. } => {
+                    assert!(id <= self.commands, "an answer has no command")
+                }
                 Effect::Left => assert!(self.node.has_left()),
             }
         }

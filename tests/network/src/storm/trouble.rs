@@ -37,7 +37,7 @@ impl Storm {
             let taken_ns = boot_ns();
             let back = |storm: &mut Self| storm.site.address().answered_since(taken_ns);
             if self.wait(BACK_MS, back).is_none() {
-                return self.fail(format!("nobody has the address again after {BACK_MS} ms"));
+                return self.fail(format!("no node has the address again after {BACK_MS} ms"));
             }
             let pause = self.random.between(50, 500);
             self.pass(pause);

@@ -60,7 +60,7 @@ fn a_node_two_versions_behind_campaigns_in_vain() {
     // More than two versions: the end of the boss, its hold-off, and the claim of the next one.
     resign(&site, &first);
     let after = successor(&mut site, &first);
-    site.until("a second who has told the first", |seen| {
+    site.until("the first boss knows its successor", |seen| {
         let boss = seen[first.index].status()?.boss.clone()?;
         (boss.epoch == after.epoch).then_some(())
     });

@@ -31,7 +31,7 @@ fn the_firewall_cuts_and_the_relay_passes() {
     let boss = site.boss();
     let other = (boss.index + 1) % 3;
     site.set_firewall(Firewall::open(3).isolate(other));
-    site.until("a node that reaches nobody", |seen| {
+    site.until("a node that reaches no peer", |seen| {
         (seen[other].status()?.quorum.connected == 1).then_some(())
     });
     site.heal();

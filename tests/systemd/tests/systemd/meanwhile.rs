@@ -37,7 +37,7 @@ fn a_systemd_that_reads_its_units_anew_or_replaces_itself_costs_no_boss_and_no_h
             assert!(!machine.journal().contains("has not reported how it ended"), "{what}");
             boss = next;
         }
-        assert_eq!(lives(&site), before, "{what}: nobody was started anew");
+        assert_eq!(lives(&site), before, "{what}: no process was restarted");
         site.judge(Some(&boss));
     }
 }

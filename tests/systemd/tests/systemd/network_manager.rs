@@ -1,5 +1,5 @@
 //! A network manager removes the virtual address of the boss, and bossd restores it at once. The
-//! clean-up removes it when no process of bossd is left. `ip address` shows who has set it.
+//! clean-up removes it when no process of bossd is left. `ip address` shows which program has set it.
 
 use std::fs;
 

@@ -348,7 +348,7 @@ fn not_permitted(drive: &mut Drive<'_>, other: usize) {
     fs::set_permissions(&socket, fs::Permissions::from_mode(0o666)).expect("ours");
     for (method, parameters) in [("Drain", json!({})), ("GetStatus", json!({}))] {
         let answer = drive.call_as(Some(NOBODY), other, method, parameters, 1);
-        let (name, parameters) = answer.expect_err("nobody may");
+        let (name, parameters) = answer.expect_err("this user has no permission");
         assert_eq!(name, format!("{INTERFACE}.NotPermitted"));
         assert!(parameters["needed"].as_str().is_some_and(|who| who.contains("root")));
     }
@@ -362,7 +362,7 @@ fn try_again(drive: &mut Drive<'_>, boss: &Acting, other: usize) {
         let answer = drive.call(other, "Drain", json!({ "node": boss.name }));
         drive.bed.set_isolated(other, false);
         drive.bed.agree_on(boss);
-        let (name, parameters) = answer.expect_err("nobody heard of it");
+        let (name, parameters) = answer.expect_err("the call reached no other node");
         let lost = name == format!("{INTERFACE}.TryAgain");
         lost.then(|| parameters["text"].as_str().expect("a text").to_owned())
     });

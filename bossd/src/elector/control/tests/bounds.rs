@@ -8,7 +8,7 @@ fn an_unanswered_command_ends_with_try_again() {
     let bed = Bed::new(owner(), impatient());
     // The first command gets no answer, and the second finds the channel full, which holds one.
     for why in ["no answer in time", "too many commands wait"] {
-        let refused = bed.client().drain(&Drain::default()).expect_err("nobody answers");
+        let refused = bed.client().drain(&Drain::default()).expect_err("no answer arrives");
         let ClientError::Refused(refusal) = refused else { panic!("{refused}") };
         assert_eq!(refusal.kind, RefusalKind::TryAgain);
         assert!(refusal.text.contains(why), "{}", refusal.text);

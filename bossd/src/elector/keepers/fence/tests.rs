@@ -184,5 +184,5 @@ fn a_fence_result_for_an_earlier_loss_claim_or_life_does_not_count() {
     let mut other = snapshot.clone();
     lives(&mut other, 2);
     assert_eq!(fences.ended(number, &other), None, "it is another one");
-    assert_eq!(fences.ended(number + 1, &snapshot), None, "nobody asked");
+    assert_eq!(fences.ended(number + 1, &snapshot), None, "no fence has this number");
 }
