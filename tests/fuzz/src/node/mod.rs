@@ -376,7 +376,7 @@ impl Bench {
                     assert!(!note.to_string().is_empty());
                 }
                 Effect::Answer { id, .. } => {
-                    assert!(id <= self.commands, "an answer has no command")
+                    assert!(id <= self.commands, "an answer has no command");
                 }
                 Effect::Left => assert!(self.node.has_left()),
             }
