@@ -24,7 +24,7 @@ pub use change::{
     Apply, Clear, ConfirmDead, Drain, ForceNewCluster, ForceResign, How, Pause, Resign, Say,
     Switchover, Undrain,
 };
-pub use import::Import;
+pub use import::ImportCommand;
 pub use join::{Join, Token, TokenCreate, TokenList, TokenRevoke};
 pub use member::{Member, MemberAdd, MemberList, MemberRemove, MemberSetAddress, MemberSetKind};
 pub use store::{Store, StoreCheck};
@@ -129,7 +129,7 @@ pub enum Verb {
     InstallBundle(InstallBundle),
     /// Make the configuration of boss from that of another program
     #[command(subcommand)]
-    Import(Import),
+    Import(ImportCommand),
     /// Try boss out: start a temporary cluster on this machine and break it with single keys
     Playground(Playground),
     /// Print a script that completes bossctl's command line in a shell

@@ -23,7 +23,7 @@ pub use error::JoinError;
 use crate::bundle::Installed;
 use crate::ca;
 use crate::instances::{Daemon, Server};
-use files::Place;
+use files::ConfigDir;
 
 /// What an operator wants.
 #[derive(Clone, Copy)]
@@ -65,7 +65,7 @@ pub enum Outcome {
 pub fn join(wish: &Wish<'_>) -> Result<Outcome, JoinError> {
     let Wish { token, name, dir, .. } = *wish;
     check_name(NameOf::Node, name)?;
-    let place = Place { dir };
+    let place = ConfigDir { dir };
     if let Some(identity) = place.joined_before(name, token.authority)? {
         return Ok(Outcome::Before(identity));
     }

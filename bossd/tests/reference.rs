@@ -21,7 +21,7 @@ struct Fact {
 }
 
 /// By section and key, as `hooks.timeout`.
-type Facts = BTreeMap<String, Fact>;
+type FactsByKey = BTreeMap<String, Fact>;
 
 /// Other settings that some keys need to have an effect.
 const COMPANIONS: [(&str, &str); 17] = [
@@ -64,10 +64,10 @@ fn page() -> String {
     crosscheck::text("man/cluster.toml.5")
 }
 
-fn facts() -> Facts {
+fn facts() -> FactsByKey {
     let page = page().replace("\\(dq", "\"").replace("\\-", "-");
     let (mut section, mut key, mut depth) = (None, None, 0_usize);
-    let (mut paragraph, mut facts) = (String::new(), Facts::new());
+    let (mut paragraph, mut facts) = (String::new(), FactsByKey::new());
     for line in page.lines() {
         let mut words = line.split_whitespace();
         match (words.next(), words.next(), words.next()) {

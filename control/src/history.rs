@@ -21,12 +21,12 @@ pub struct History {
     pub entries: Vec<Entry>,
     /// What happened to the members, newest first, at most 64 changes.
     #[serde(default)]
-    pub members: Vec<MemberChange>,
+    pub members: Vec<MemberEvent>,
 }
 
 /// A change of one member, as the leader at that time recorded it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct MemberChange {
+pub struct MemberEvent {
     /// When it happened, on the wall clock of the node that answers, in seconds since 1970.
     pub at_s: u64,
     pub member: String,

@@ -8,7 +8,7 @@ use crate::explanation::Explanation;
 use crate::history::History;
 use crate::hooks::{Hooks, Plan};
 use crate::model::Status;
-use crate::reload::Reload as ReloadOutcome;
+use crate::reload::ReloadOutcome;
 
 pub use crate::member_change::{ChangeMember, MemberChange};
 pub use crate::refusal::{Refusal, RefusalKind};

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 /// The result of a reload.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Reload {
+pub struct ReloadOutcome {
     /// The node that answers.
     pub node: String,
     /// Whether the files were applied. If not, nothing has changed.
@@ -52,7 +52,7 @@ mod tests {
     #[test]
     fn a_reload_is_written_as_the_golden_document() {
         let golden = include_str!("../tests/reload.json");
-        let reload: Reload = serde_json::from_str(golden).expect("the golden document");
+        let reload: ReloadOutcome = serde_json::from_str(golden).expect("the golden document");
         let written = serde_json::to_string_pretty(&reload).expect("JSON");
         assert_eq!(written, golden.trim_end());
     }

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::Subcommand;
 
 #[derive(Debug, Subcommand)]
-pub enum Import {
+pub enum ImportCommand {
     /// Make the configuration of boss from the keepalived.conf of one or more servers
     Keepalived {
         /// keepalived.conf of a server, or the directory with it; NAME is the server's name in boss

@@ -27,7 +27,7 @@ pub struct Content<'a> {
 }
 
 /// A cluster for a bundle.
-struct Cluster {
+struct ClusterToPack {
     /// `None` if the server has only one.
     name: Option<String>,
     /// Its files, with the path of its cluster.toml for messages.
@@ -86,7 +86,7 @@ pub fn issue_bundle(
 }
 
 /// Returns the clusters that the bundle is to contain, at least one.
-fn clusters(authorities: &Path, content: &Content<'_>) -> Result<Vec<Cluster>, CaError> {
+fn clusters(authorities: &Path, content: &Content<'_>) -> Result<Vec<ClusterToPack>, CaError> {
     let instance = content.instance.map(str::to_owned);
     let Some(path) = content.config else {
         let names = below(authorities);
@@ -96,7 +96,7 @@ fn clusters(authorities: &Path, content: &Content<'_>) -> Result<Vec<Cluster>, C
         } else {
             names.into_iter().map(Some).collect()
         };
-        return Ok(names.into_iter().map(|name| Cluster { name, files: None }).collect());
+        return Ok(names.into_iter().map(|name| ClusterToPack { name, files: None }).collect());
     };
     let unusable = |source| CaError::Config { source };
     let mut found = read_clusters(path).map_err(unusable)?;
@@ -109,11 +109,11 @@ fn clusters(authorities: &Path, content: &Content<'_>) -> Result<Vec<Cluster>, C
             return Err(unusable(io::Error::new(ErrorKind::NotFound, what)));
         };
         let files = (files, config_of(path, name.as_deref()));
-        return Ok(vec![Cluster { name: instance, files: Some(files) }]);
+        return Ok(vec![ClusterToPack { name: instance, files: Some(files) }]);
     }
     let clusters = found.into_iter().map(|(name, files)| {
         let config = config_of(path, name.as_deref());
-        Cluster { name, files: Some((files, config)) }
+        ClusterToPack { name, files: Some((files, config)) }
     });
     Ok(clusters.collect())
 }
@@ -128,7 +128,7 @@ fn config_of(path: &Path, cluster: Option<&str>) -> PathBuf {
 }
 
 /// Issues a certificate of one cluster, and checks its files for this node.
-fn pack(request: &Issue<'_>, cluster: &Cluster) -> Result<(Identity, Bundle), CaError> {
+fn pack(request: &Issue<'_>, cluster: &ClusterToPack) -> Result<(Identity, Bundle), CaError> {
     let Issue { node, dir, addresses, .. } = *request;
     if let Some(name) = &cluster.name {
         check_name(NameOf::Cluster, name)?;

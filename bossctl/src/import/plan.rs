@@ -22,7 +22,7 @@ pub struct Source {
 pub struct Import {
     /// More than one if keepalived can have its instances on different servers. Each then becomes
     /// an instance of boss with its name.
-    pub clusters: Vec<Cluster>,
+    pub clusters: Vec<ImportedCluster>,
     /// A keepalived.conf that has only the load balancer, for `keepalived --check` beside boss.
     pub balancing: Option<String>,
     /// What is lost, new and repaired.
@@ -30,18 +30,18 @@ pub struct Import {
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Cluster {
+pub struct ImportedCluster {
     pub name: String,
     /// The instances of keepalived that it takes over.
     pub instances: Vec<String>,
     /// One for each known server. If there are two, a third vote is missing.
-    pub members: Vec<Member>,
+    pub members: Vec<ImportedMember>,
     pub files: ClusterFiles,
 }
 
 /// A server of a cluster.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Member {
+pub struct ImportedMember {
     pub name: String,
     /// `None`: no file says it, so an operator must.
     pub address: Option<String>,

@@ -8,13 +8,13 @@ use control::report::{TO_FILL_IN, WAYS_FOR_PAIRS};
 use keepalived_conf::finding::{Finding, Kind};
 use keepalived_conf::place::Place;
 
-use super::plan::{Cluster, Import};
+use super::plan::{Import, ImportedCluster};
 use crate::render::plain;
 
 /// Formats the report for lines of `width` characters. `written` are the files, those of the first
 /// cluster first.
 pub fn render(import: &Import, written: &[PathBuf], width: usize) -> String {
-    let mut page = Page { text: String::new(), width };
+    let mut page = ReportPage { text: String::new(), width };
     for cluster in &import.clusters {
         members(cluster, &mut page);
     }
@@ -43,7 +43,7 @@ const TITLES: [(Kind, &str); 4] = [
     (Kind::Note, "NOTES"),
 ];
 
-fn members(cluster: &Cluster, page: &mut Page) {
+fn members(cluster: &ImportedCluster, page: &mut ReportPage) {
     let instances = cluster.instances.join(", ");
     page.wrapped("", &format!("Cluster {}, from {instances}:", cluster.name));
     let width = cluster.members.iter().map(|member| member.name.chars().count()).max();
@@ -60,7 +60,7 @@ fn members(cluster: &Cluster, page: &mut Page) {
 }
 
 /// For pairs of servers: why a third vote is needed, and the ways to get it.
-fn third_vote(import: &Import, page: &mut Page) {
+fn third_vote(import: &Import, page: &mut ReportPage) {
     let pairs = import.clusters.iter().filter(|cluster| cluster.members.len() == 2);
     let pairs: Vec<_> = pairs.map(|cluster| cluster.name.as_str()).collect();
     if pairs.is_empty() {
@@ -129,11 +129,13 @@ fn places(at: &[&Place]) -> String {
 }
 
 /// The commands from here to the change.
-fn next_steps(import: &Import, written: &[PathBuf], page: &mut Page) {
+fn next_steps(import: &Import, written: &[PathBuf], page: &mut ReportPage) {
     let several = import.clusters.len() > 1;
     let first = written.first().and_then(|config| config.parent()).unwrap_or(Path::new(""));
     let home = if several { first.parent().unwrap_or(first) } else { first };
-    let of = |cluster: &Cluster| if several { home.join(&cluster.name) } else { home.to_owned() };
+    let of = |cluster: &ImportedCluster| {
+        if several { home.join(&cluster.name) } else { home.to_owned() }
+    };
     let (mut missing, mut checks) = (Vec::new(), Vec::new());
     let (mut names, mut nodes) = (Vec::new(), BTreeSet::new());
     for cluster in &import.clusters {
@@ -175,7 +177,7 @@ fn next_steps(import: &Import, written: &[PathBuf], page: &mut Page) {
 }
 
 /// Returns what is still to be filled in, each with its file and line.
-fn to_fill_in(cluster: &Cluster, directory: &Path) -> Vec<String> {
+fn to_fill_in(cluster: &ImportedCluster, directory: &Path) -> Vec<String> {
     let files = &cluster.files;
     let nodes = files.nodes.iter().map(|(name, text)| (format!("nodes/{name}.toml"), text));
     let hooks = files.hooks.iter().map(|(name, text)| (format!("hooks.d/{name}"), text));
@@ -198,12 +200,12 @@ fn to_fill_in(cluster: &Cluster, directory: &Path) -> Vec<String> {
 }
 
 /// A text whose lines have a limited width. It contains no control characters of the files.
-struct Page {
+struct ReportPage {
     text: String,
     width: usize,
 }
 
-impl Page {
+impl ReportPage {
     /// Adds a line of any width, such as a command.
     fn line(&mut self, line: &str) {
         self.text.push_str(plain(line).trim_end());
@@ -245,7 +247,7 @@ const MOST_LINES: usize = 8;
 mod tests {
     use std::collections::BTreeMap;
 
-    use super::super::plan::Member;
+    use super::super::plan::ImportedMember;
     use super::*;
     use crate::cluster_files::ClusterFiles;
 
@@ -253,15 +255,15 @@ mod tests {
         Place { file: Path::new(file).into(), line }
     }
 
-    fn cluster(name: &str, members: &[&str]) -> Cluster {
-        let member = |name: &&str| Member {
+    fn cluster(name: &str, members: &[&str]) -> ImportedCluster {
+        let member = |name: &&str| ImportedMember {
             name: (*name).to_owned(),
             address: None,
             priority: Some(100),
             at: Some(place("a.conf", 3)),
         };
         let config = "# address = \"TODO: a witness\"\naddress = \"TODO: the address of alpha\"\n";
-        Cluster {
+        ImportedCluster {
             name: name.to_owned(),
             instances: vec!["VI_1".to_owned()],
             members: members.iter().map(member).collect(),

@@ -19,11 +19,11 @@ use crate::ca;
 use crate::instances::{Daemon, Server};
 
 /// The directory of the new server's configuration, usually `/etc/boss`.
-pub(super) struct Place<'a> {
+pub(super) struct ConfigDir<'a> {
     pub(super) dir: &'a Path,
 }
 
-impl Place<'_> {
+impl ConfigDir<'_> {
     /// Returns this server's identity if it has joined this cluster already. Refuses a server that
     /// has other certificates or an incomplete set of files.
     pub(super) fn joined_before(

@@ -20,12 +20,12 @@ use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer};
 use super::*;
 
 /// A member of the cluster web that answers requests, one after the other.
-struct Member {
+struct FakeMember {
     address: SocketAddr,
     requests: JoinHandle<Vec<JoinRequest>>,
 }
 
-impl Member {
+impl FakeMember {
     /// Answers as often as there are refusals: `None` accepts the server.
     fn start(authority: PathBuf, refusals: Vec<Option<&'static str>>) -> Self {
         let (listens, told) = mpsc::channel();
@@ -116,8 +116,8 @@ impl Bench {
         self.home.path().join("boss")
     }
 
-    fn member(&self, refusals: Vec<Option<&'static str>>) -> Member {
-        Member::start(self.home.path().join("ca"), refusals)
+    fn member(&self, refusals: Vec<Option<&'static str>>) -> FakeMember {
+        FakeMember::start(self.home.path().join("ca"), refusals)
     }
 
     fn join(&self, member: SocketAddr) -> Result<Outcome, JoinError> {

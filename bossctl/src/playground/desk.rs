@@ -13,7 +13,7 @@ use super::PlaygroundError;
 use super::cluster::Cluster;
 use super::keys::{self, Action, Now};
 
-pub(super) struct Desk<'a> {
+pub(super) struct NodeControls<'a> {
     pub(super) cluster: &'a mut Cluster,
     chosen: usize,
     /// The nodes that are to be started again once all their old processes have ended.
@@ -22,7 +22,7 @@ pub(super) struct Desk<'a> {
     ask: Sender<String>,
 }
 
-impl<'a> Desk<'a> {
+impl<'a> NodeControls<'a> {
     pub(super) fn new(cluster: &'a mut Cluster) -> Self {
         let (ask, answers) = channel();
         let restarts = vec![false; cluster.size()];

@@ -14,7 +14,7 @@ const MOST: usize = 200;
 const MOST_BYTES: u64 = 64 * 1024;
 
 #[derive(Debug)]
-pub(super) struct Feeds {
+pub(super) struct LogFeeds {
     logs: Vec<(String, Tail)>,
     hooks: Tail,
     /// The latest lines of all logs, ordered by time.
@@ -33,7 +33,7 @@ pub(super) struct LogLine {
     pub(super) text: String,
 }
 
-impl Feeds {
+impl LogFeeds {
     /// Follows all files from their beginning. They need not exist yet.
     pub(super) fn of(cluster: &Cluster) -> Self {
         let nodes = (0..cluster.size()).map(|index| cluster.node(index));

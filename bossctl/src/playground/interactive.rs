@@ -1,12 +1,12 @@
 //! The playground on a terminal without cursor control: single keys break and repair the cluster,
-//! and each change is printed as a line. [`keys`] defines the keys, [`View`] the lines.
+//! and each change is printed as a line. [`keys`] defines the keys, [`ChangeReporter`] the lines.
 
 use std::io::Write;
 
 use super::cluster::Cluster;
-use super::desk::Desk;
-use super::keys::{self, Key};
-use super::view::View;
+use super::desk::NodeControls;
+use super::keys::{self, PlaygroundKey};
+use super::view::ChangeReporter;
 use super::{PlaygroundError, say};
 use crate::render::plain;
 use crate::screen::interrupt::Interrupt;
@@ -20,8 +20,8 @@ pub(super) fn run(
 ) -> Result<(), PlaygroundError> {
     let _seat = Seat::for_lines()?;
     cluster.start_all()?;
-    let mut view = View::of(cluster);
-    let (mut desk, mut keyboard) = (Desk::new(cluster), Keyboard::default());
+    let mut view = ChangeReporter::of(cluster);
+    let (mut desk, mut keyboard) = (NodeControls::new(cluster), Keyboard::default());
     help(&desk, out)?;
     while !interrupt.was_caught() {
         // The lines may contain text from daemons, so control characters are replaced.
@@ -29,12 +29,16 @@ pub(super) fn run(
             say(out, &format!("{}\n", plain(&line)))?;
         }
         match keyboard.wait(LOOK_EVERY_MS)?.and_then(keys::read) {
-            Some(Key::Quit) => return Ok(()),
-            Some(Key::Help) => help(&desk, out)?,
-            Some(Key::Choose(index)) => choose(&mut desk, out, |desk| desk.choose(index))?,
-            Some(Key::Next) => choose(&mut desk, out, Desk::choose_next)?,
-            Some(Key::Previous) => choose(&mut desk, out, Desk::choose_previous)?,
-            Some(Key::Do(action)) => say(out, &format!("real cluster: {}\n", desk.act(action)))?,
+            Some(PlaygroundKey::Quit) => return Ok(()),
+            Some(PlaygroundKey::Help) => help(&desk, out)?,
+            Some(PlaygroundKey::Choose(index)) => {
+                choose(&mut desk, out, |desk| desk.choose(index))?;
+            }
+            Some(PlaygroundKey::Next) => choose(&mut desk, out, NodeControls::choose_next)?,
+            Some(PlaygroundKey::Previous) => choose(&mut desk, out, NodeControls::choose_previous)?,
+            Some(PlaygroundKey::Do(action)) => {
+                say(out, &format!("real cluster: {}\n", desk.act(action)))?;
+            }
             None => {}
         }
         desk.start_what_was_stopped_for_it()?;
@@ -42,16 +46,16 @@ pub(super) fn run(
     Ok(())
 }
 
-fn help(desk: &Desk<'_>, out: &mut dyn Write) -> Result<(), PlaygroundError> {
+fn help(desk: &NodeControls<'_>, out: &mut dyn Write) -> Result<(), PlaygroundError> {
     let nodes = 0..desk.cluster.size();
     let names: Vec<_> = nodes.map(|index| desk.cluster.node(index).name.as_str()).collect();
     say(out, &format!("{}chosen: {}\n", keys::help(&names), desk.chosen_name()))
 }
 
 fn choose<'a>(
-    desk: &mut Desk<'a>,
+    desk: &mut NodeControls<'a>,
     out: &mut dyn Write,
-    how: impl FnOnce(&mut Desk<'a>),
+    how: impl FnOnce(&mut NodeControls<'a>),
 ) -> Result<(), PlaygroundError> {
     how(desk);
     say(out, &format!("chosen: {}\n", desk.chosen_name()))

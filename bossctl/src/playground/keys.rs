@@ -6,7 +6,7 @@ use crate::screen::text::flow;
 
 /// The meaning of a key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Key {
+pub(super) enum PlaygroundKey {
     /// Select the node with this index.
     Choose(usize),
     /// Select the next node.
@@ -92,30 +92,30 @@ const TOLD: [Told; 12] = [
 ];
 
 /// Returns the meaning of a key.
-pub(super) fn read(press: Press) -> Option<Key> {
+pub(super) fn read(press: Press) -> Option<PlaygroundKey> {
     let letter = match press {
         Press::Byte(letter) => letter,
-        Press::Up => return Some(Key::Previous),
-        Press::Down => return Some(Key::Next),
+        Press::Up => return Some(PlaygroundKey::Previous),
+        Press::Down => return Some(PlaygroundKey::Next),
         Press::Escape => return None,
-        Press::Gone => return Some(Key::Quit),
+        Press::Gone => return Some(PlaygroundKey::Quit),
     };
     Some(match letter {
-        b'1'..=b'9' => Key::Choose(usize::from(letter - b'1')),
-        b'\t' => Key::Next,
-        b'k' => Key::Do(Action::Kill),
-        b'l' => Key::Do(Action::KillElector),
-        b'x' => Key::Do(Action::KillExecutor),
-        b'f' => Key::Do(Action::Freeze),
-        b's' => Key::Do(Action::Stop),
-        b'p' => Key::Do(Action::Partition),
-        b'r' => Key::Do(Action::Restart),
-        b'e' => Key::Do(Action::Resign),
-        b'd' => Key::Do(Action::Drain),
-        b'w' => Key::Do(Action::Switchover),
-        b'h' | b'?' => Key::Help,
+        b'1'..=b'9' => PlaygroundKey::Choose(usize::from(letter - b'1')),
+        b'\t' => PlaygroundKey::Next,
+        b'k' => PlaygroundKey::Do(Action::Kill),
+        b'l' => PlaygroundKey::Do(Action::KillElector),
+        b'x' => PlaygroundKey::Do(Action::KillExecutor),
+        b'f' => PlaygroundKey::Do(Action::Freeze),
+        b's' => PlaygroundKey::Do(Action::Stop),
+        b'p' => PlaygroundKey::Do(Action::Partition),
+        b'r' => PlaygroundKey::Do(Action::Restart),
+        b'e' => PlaygroundKey::Do(Action::Resign),
+        b'd' => PlaygroundKey::Do(Action::Drain),
+        b'w' => PlaygroundKey::Do(Action::Switchover),
+        b'h' | b'?' => PlaygroundKey::Help,
         // Ctrl-D also quits, as in a shell.
-        b'q' | 4 => Key::Quit,
+        b'q' | 4 => PlaygroundKey::Quit,
         _ => return None,
     })
 }
@@ -204,9 +204,9 @@ mod tests {
             TOLD.iter().filter_map(|it| read(Press::Byte(u8::try_from(it.letter).ok()?))).collect();
         assert_eq!(told.len(), TOLD.len());
         for action in ALL {
-            assert!(told.contains(&Key::Do(action)), "{action:?}");
+            assert!(told.contains(&PlaygroundKey::Do(action)), "{action:?}");
         }
-        assert!(told.contains(&Key::Help) && told.contains(&Key::Quit));
+        assert!(told.contains(&PlaygroundKey::Help) && told.contains(&PlaygroundKey::Quit));
     }
 
     #[test]

@@ -1,16 +1,16 @@
 //! The playground on the full screen: a loop that collects the state, draws it and handles a key.
-//! [`Watch`] and [`Feeds`] collect the data, a [`Picture`] holds the contents, and [`panels`] draws
-//! them.
+//! [`Watch`] and [`LogFeeds`] collect the data, a [`PlaygroundPicture`] holds the
+//! contents, and [`panels`] draws them.
 
 use std::os::unix::process::ExitStatusExt;
 use std::process::ExitStatus;
 
 use super::cluster::Cluster;
-use super::desk::Desk;
-use super::feeds::Feeds;
-use super::keys::{self, Key};
+use super::desk::NodeControls;
+use super::feeds::LogFeeds;
+use super::keys::{self, PlaygroundKey};
 use super::panels;
-use super::picture::{self, Hands, Picture, Reign};
+use super::picture::{self, Hands, PlaygroundPicture, ShownReign};
 use super::timeline::{Entry, Timeline};
 use super::watch::Watch;
 use super::{PlaygroundError, TIME_OF_DAY, boot_ms, time_of_day};
@@ -29,18 +29,18 @@ pub(super) fn run(
     let _seat = Seat::for_screen()?;
     let mut canvas = Canvas::new()?;
     cluster.start_all()?;
-    let mut live = Live::new(cluster);
+    let mut live = PlaygroundScreen::new(cluster);
     let mut keyboard = Keyboard::default();
     while !interrupt.was_caught() && terminal::is_ours() {
         let picture = live.look();
         canvas.draw(|buffer| panels::draw(&picture, paint, buffer))?;
         match keyboard.wait(DRAW_EVERY_MS)?.and_then(keys::read) {
-            Some(Key::Quit) => break,
-            Some(Key::Help) => live.help = !live.help,
-            Some(Key::Choose(index)) => live.desk.choose(index),
-            Some(Key::Next) => live.desk.choose_next(),
-            Some(Key::Previous) => live.desk.choose_previous(),
-            Some(Key::Do(action)) => {
+            Some(PlaygroundKey::Quit) => break,
+            Some(PlaygroundKey::Help) => live.help = !live.help,
+            Some(PlaygroundKey::Choose(index)) => live.desk.choose(index),
+            Some(PlaygroundKey::Next) => live.desk.choose_next(),
+            Some(PlaygroundKey::Previous) => live.desk.choose_previous(),
+            Some(PlaygroundKey::Do(action)) => {
                 live.said.push(format!("real cluster: {}", live.desk.act(action)));
             }
             None => {}
@@ -50,10 +50,10 @@ pub(super) fn run(
     Ok(())
 }
 
-struct Live<'a> {
+struct PlaygroundScreen<'a> {
     watch: Watch,
-    feeds: Feeds,
-    desk: Desk<'a>,
+    feeds: LogFeeds,
+    desk: NodeControls<'a>,
     said: Vec<String>,
     help: bool,
     /// The time of day at which the boot clock was zero. It is read only once, so that displayed
@@ -61,14 +61,14 @@ struct Live<'a> {
     zero: jiff::Timestamp,
 }
 
-impl<'a> Live<'a> {
+impl<'a> PlaygroundScreen<'a> {
     fn new(cluster: &'a mut Cluster) -> Self {
-        let (watch, feeds) = (Watch::start(cluster), Feeds::of(cluster));
+        let (watch, feeds) = (Watch::start(cluster), LogFeeds::of(cluster));
         let zero = jiff::Timestamp::now() - jiff::SignedDuration::from_millis(signed(boot_ms()));
-        Self { watch, feeds, desk: Desk::new(cluster), said: Vec::new(), help: false, zero }
+        Self { watch, feeds, desk: NodeControls::new(cluster), said: Vec::new(), help: false, zero }
     }
 
-    fn look(&mut self) -> Picture {
+    fn look(&mut self) -> PlaygroundPicture {
         self.feeds.look();
         self.said.extend(self.desk.answers());
         let surplus = self.said.len().saturating_sub(MOST_SAID);
@@ -82,7 +82,7 @@ impl<'a> Live<'a> {
         let rows = rows.map(|(it, sight)| picture::row(it, sight.as_ref(), status, now_ms));
         let reigns = self.reigns(&heard.timeline, now_ms);
         let overview = picture::overview(seer, &reigns, rows.collect());
-        Picture {
+        PlaygroundPicture {
             overview: Overview { now: time_of_day(), chosen: self.desk.chosen(), ..overview },
             reigns,
             nobody_for_ms: heard.timeline.nobody_for_ms(now_ms),
@@ -106,12 +106,12 @@ impl<'a> Live<'a> {
         }
     }
 
-    fn reigns(&self, timeline: &Timeline, now_ms: u64) -> Vec<Reign> {
+    fn reigns(&self, timeline: &Timeline, now_ms: u64) -> Vec<ShownReign> {
         let at = |ms: u64| {
             let at = self.zero + jiff::SignedDuration::from_millis(signed(ms));
             at.strftime(TIME_OF_DAY).to_string()
         };
-        let reign = |entry: Entry| Reign {
+        let reign = |entry: Entry| ShownReign {
             from: at(entry.from_ms),
             until: entry.until_ms.map(at),
             for_ms: entry.until_ms.unwrap_or(now_ms).saturating_sub(entry.from_ms),

@@ -8,7 +8,7 @@ use ratatui::text::{Line, Span};
 
 use super::feeds::LogLine;
 use super::keys;
-use super::picture::{Picture, Reign};
+use super::picture::{PlaygroundPicture, ShownReign};
 use super::timeline::Before;
 use super::watch::LOOK_EVERY_MS;
 use crate::screen::paint::Paint;
@@ -21,7 +21,7 @@ const WIDE: u16 = 120;
 const TIMELINE: u16 = 72;
 
 /// Draws the picture into the whole buffer.
-pub(super) fn draw(picture: &Picture, paint: Paint, buffer: &mut Buffer) {
+pub(super) fn draw(picture: &PlaygroundPicture, paint: Paint, buffer: &mut Buffer) {
     let (nodes, width) = (picture.overview.rows.len(), usize::from(buffer.area.width));
     let sheet = picture.help.then(|| Sheet {
         heading: "keys".to_owned(),
@@ -47,7 +47,7 @@ const SAID: usize = 2;
 /// The lines for three panels, each with a heading and three lines.
 const PANELS: usize = 12;
 
-fn panels(picture: &Picture, paint: Paint, area: Rect, buffer: &mut Buffer) {
+fn panels(picture: &PlaygroundPicture, paint: Paint, area: Rect, buffer: &mut Buffer) {
     let Rect { x, y, width, height } = area;
     if width >= WIDE {
         let upper = height / 2;
@@ -66,7 +66,7 @@ fn panels(picture: &Picture, paint: Paint, area: Rect, buffer: &mut Buffer) {
     log(picture, paint, Rect::new(x, y + first + third, width, rest), buffer);
 }
 
-fn timeline(picture: &Picture, paint: Paint, area: Rect, buffer: &mut Buffer) {
+fn timeline(picture: &PlaygroundPicture, paint: Paint, area: Rect, buffer: &mut Buffer) {
     let mut lines: Vec<_> = picture.reigns.iter().map(|it| reign(it, paint)).collect();
     if let Some(nobody) = picture.nobody_for_ms {
         let ended = picture.reigns.last().and_then(|last| last.until.as_deref()).unwrap_or("");
@@ -77,7 +77,7 @@ fn timeline(picture: &Picture, paint: Paint, area: Rect, buffer: &mut Buffer) {
     latest(&heading, &lines, paint, area, buffer);
 }
 
-fn reign(reign: &Reign, paint: Paint) -> Line<'static> {
+fn reign(reign: &ShownReign, paint: Paint) -> Line<'static> {
     let until = reign.until.as_deref().unwrap_or("now");
     let (node, epoch, long) = (&reign.entry.node, reign.entry.epoch, short_span(reign.for_ms));
     let (before, style) = match reign.entry.before {
@@ -94,14 +94,14 @@ fn reign(reign: &Reign, paint: Paint) -> Line<'static> {
     ])
 }
 
-fn hooks(picture: &Picture, paint: Paint, area: Rect, buffer: &mut Buffer) {
+fn hooks(picture: &PlaygroundPicture, paint: Paint, area: Rect, buffer: &mut Buffer) {
     let width = usize::from(area.width);
     let line = |call: &String| Line::from(fit(call, width));
     let lines: Vec<_> = picture.calls.iter().map(line).collect();
     latest("hooks called", &lines, paint, area, buffer);
 }
 
-fn log(picture: &Picture, paint: Paint, area: Rect, buffer: &mut Buffer) {
+fn log(picture: &PlaygroundPicture, paint: Paint, area: Rect, buffer: &mut Buffer) {
     let width = usize::from(area.width);
     let line = |LogLine { node, time, level, text }: &LogLine| {
         let whole = fit(&format!("{time} {node:<7.7} {level:<5} {text}"), width);

@@ -11,10 +11,10 @@ use crate::screen::members::{self, Link, Own, Row, State};
 use crate::screen::overview::Overview;
 
 #[derive(Clone, Debug)]
-pub(super) struct Picture {
+pub(super) struct PlaygroundPicture {
     pub(super) overview: Overview,
     /// The times of each boss, oldest first.
-    pub(super) reigns: Vec<Reign>,
+    pub(super) reigns: Vec<ShownReign>,
     /// The time since the last boss, if no node is boss at present.
     pub(super) nobody_for_ms: Option<u64>,
     /// The hook calls, oldest first.
@@ -29,7 +29,7 @@ pub(super) struct Picture {
 
 /// An entry of the timeline, with times of day.
 #[derive(Clone, Debug)]
-pub(super) struct Reign {
+pub(super) struct ShownReign {
     pub(super) from: String,
     /// `None` if the node is still boss.
     pub(super) until: Option<String>,
@@ -65,7 +65,7 @@ pub(super) fn seer(sights: &[Option<Sight>], hands: &[Hands]) -> Option<usize> {
 }
 
 /// Returns the state of the cluster as the seer reports it. The rows are those of [`row`].
-pub(super) fn overview(seer: Option<&Sight>, reigns: &[Reign], rows: Vec<Row>) -> Overview {
+pub(super) fn overview(seer: Option<&Sight>, reigns: &[ShownReign], rows: Vec<Row>) -> Overview {
     let title = "boss playground".to_owned();
     let Some(Sight { status, if_lost, .. }) = seer else {
         return Overview {

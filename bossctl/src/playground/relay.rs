@@ -37,12 +37,12 @@ impl Relay {
         let count = nodes.len();
         let mut sockets = Vec::new();
         for to in 0..count {
-            sockets.push(Socket { place: Place::Front { to }, socket: bind()? });
+            sockets.push(Socket { place: SocketRole::Front { to }, socket: bind()? });
         }
         let fronts = sockets.iter().map(|it| it.socket.local_addr()).collect::<Result<_, _>>()?;
         for (from, to) in (0..count).flat_map(|from| (0..count).map(move |to| (from, to))) {
             // This includes unused pairs of a node with itself, to keep the index simple.
-            sockets.push(Socket { place: Place::Pair { from, to }, socket: bind()? });
+            sockets.push(Socket { place: SocketRole::Pair { from, to }, socket: bind()? });
         }
         let flags = (0..count * count).map(|_| AtomicBool::new(false)).collect();
         let cuts = Arc::new(Cuts { count, flags });
@@ -93,7 +93,7 @@ impl Cuts {
 
 /// The role of a socket in the relay.
 #[derive(Clone, Copy, Debug)]
-enum Place {
+enum SocketRole {
     /// The address of a member.
     Front { to: usize },
     /// The address at which member `to` sees member `from`.
@@ -101,7 +101,7 @@ enum Place {
 }
 
 struct Socket {
-    place: Place,
+    place: SocketRole,
     socket: UdpSocket,
 }
 
@@ -147,15 +147,17 @@ impl Board {
 
     /// Returns the index of the outgoing socket and the address of the receiver, or `None` to drop
     /// the datagram.
-    fn route(&self, place: Place, sender: SocketAddr) -> Option<(usize, SocketAddr)> {
+    fn route(&self, place: SocketRole, sender: SocketAddr) -> Option<(usize, SocketAddr)> {
         let count = self.nodes.len();
         let (from, to, through) = match place {
-            Place::Front { to } => {
+            SocketRole::Front { to } => {
                 let from = self.nodes.iter().position(|node| *node == sender)?;
                 (from, to, count + from * count + to)
             }
             // A reply to a pair socket is for the node that this socket represents.
-            Place::Pair { from, to } => (self.nodes[to] == sender).then_some((to, from, to))?,
+            SocketRole::Pair { from, to } => {
+                (self.nodes[to] == sender).then_some((to, from, to))?
+            }
         };
         let cut = self.cuts.flag(from, to).load(Ordering::Relaxed);
         (!cut).then(|| (through, self.nodes[to]))

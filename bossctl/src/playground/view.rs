@@ -8,7 +8,7 @@ use super::time_of_day;
 
 /// The last known state.
 #[derive(Debug)]
-pub(super) struct View {
+pub(super) struct ChangeReporter {
     nodes: Vec<Seen>,
     posture: Option<(Level, Vec<String>)>,
 }
@@ -22,7 +22,7 @@ enum Seen {
     Up { phase: Phase, epoch: u64, boss: Option<String>, eligible: bool },
 }
 
-impl View {
+impl ChangeReporter {
     pub(super) fn of(cluster: &Cluster) -> Self {
         Self { nodes: vec![Seen::NotStarted; cluster.size()], posture: None }
     }

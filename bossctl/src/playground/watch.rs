@@ -16,13 +16,13 @@ use super::timeline::Timeline;
 
 /// The polling threads. They end on drop.
 pub(super) struct Watch {
-    heard: Arc<Mutex<Heard>>,
+    heard: Arc<Mutex<Sightings>>,
     end: Arc<AtomicBool>,
     threads: Vec<JoinHandle<()>>,
 }
 
 #[derive(Clone, Debug)]
-pub(super) struct Heard {
+pub(super) struct Sightings {
     /// The latest report of each node.
     pub(super) sights: Vec<Option<Sight>>,
     pub(super) timeline: Timeline,
@@ -42,7 +42,7 @@ impl Watch {
     /// Starts to poll all nodes, running or not.
     pub(super) fn start(cluster: &Cluster) -> Self {
         let sights = vec![None; cluster.size()];
-        let heard = Arc::new(Mutex::new(Heard { sights, timeline: Timeline::default() }));
+        let heard = Arc::new(Mutex::new(Sightings { sights, timeline: Timeline::default() }));
         let end = Arc::new(AtomicBool::new(false));
         let threads = (0..cluster.size()).map(|index| {
             let node = cluster.node(index);
@@ -59,7 +59,7 @@ impl Watch {
     }
 
     /// Returns the latest reports and the timeline.
-    pub(super) fn heard(&self) -> Heard {
+    pub(super) fn heard(&self) -> Sightings {
         lock(&self.heard).clone()
     }
 }
@@ -78,7 +78,7 @@ struct Asker {
     index: usize,
     name: String,
     socket: PathBuf,
-    heard: Arc<Mutex<Heard>>,
+    heard: Arc<Mutex<Sightings>>,
     end: Arc<AtomicBool>,
 }
 
@@ -128,7 +128,7 @@ impl Asker {
     }
 }
 
-fn lock(heard: &Mutex<Heard>) -> MutexGuard<'_, Heard> {
+fn lock(heard: &Mutex<Sightings>) -> MutexGuard<'_, Sightings> {
     // Every change is complete, so the data is valid even after a panic.
     heard.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -3,13 +3,13 @@
 
 use std::fmt::Write;
 
-use control::reload::{Change, Effect, Reload};
+use control::reload::{Change, Effect, ReloadOutcome};
 
 use super::page::plain;
 
 /// Formats a successful reload.
-pub fn reload(reload: &Reload) -> String {
-    let Reload { node, changes, notes, .. } = reload;
+pub fn reload(reload: &ReloadOutcome) -> String {
+    let ReloadOutcome { node, changes, notes, .. } = reload;
     let mut text = String::new();
     let of = |effect| changes.iter().filter(move |change| change.effect == effect);
     if changes.is_empty() {
@@ -27,7 +27,7 @@ pub fn reload(reload: &Reload) -> String {
 }
 
 /// Formats the errors of a failed reload.
-pub fn problems(reload: &Reload) -> String {
+pub fn problems(reload: &ReloadOutcome) -> String {
     let mut text = format!("{}: not reloaded, and nothing has changed:", plain(&reload.node));
     for problem in &reload.problems {
         for line in problem.lines() {
@@ -62,19 +62,20 @@ mod tests {
         let golden = include_str!("../../../control/tests/reload.json");
         let text = reload(&serde_json::from_str(golden).expect("golden"));
         assert_eq!(text, include_str!("../../tests/reload.txt"));
-        let nothing = Reload { node: "beta".to_owned(), taken: true, ..Reload::default() };
+        let nothing =
+            ReloadOutcome { node: "beta".to_owned(), taken: true, ..ReloadOutcome::default() };
         assert_eq!(reload(&nothing), "beta: reloaded, without any changes\n");
     }
 
     #[test]
     fn problems_keep_their_lines_and_have_no_control_characters() {
-        let refused = Reload {
+        let refused = ReloadOutcome {
             node: "beta".to_owned(),
             problems: vec![
                 "f:1:2: m\n    x\u{1b}[2J\n    ^\n    help: h".to_owned(),
                 "g: m".to_owned(),
             ],
-            ..Reload::default()
+            ..ReloadOutcome::default()
         };
         assert_eq!(
             problems(&refused),

@@ -13,8 +13,8 @@ use crate::import::error::ImportError;
 use crate::import::plan::Import;
 use crate::import::report::render;
 
-pub fn import(args: &args::Import) -> Result<Exit, Failure> {
-    let args::Import::Keepalived { files, out } = args;
+pub fn import(args: &args::ImportCommand) -> Result<Exit, Failure> {
+    let args::ImportCommand::Keepalived { files, out } = args;
     refuse_used(out)?;
     let import = crate::import::import(files)?;
     let failed = |source| ImportError::Write { path: out.clone(), source };

@@ -13,7 +13,7 @@ use crate::exit::{Exit, Failure, answer};
 use crate::instances::{Daemon, Server, host_name};
 
 /// A cluster in the bundle.
-struct Cluster {
+struct ClusterToInstall {
     identity: Identity,
     bundle: Bundle,
     /// The server can have others.
@@ -30,7 +30,7 @@ pub fn install(args: &InstallBundle) -> Result<Exit, Failure> {
     let bundles: Vec<_> = clusters.iter().map(|it| (&it.bundle, it.to.as_path())).collect();
     let installed = bundle::install_all(&bundles, args.force)?;
     let mut told = String::new();
-    for Cluster { identity, to, .. } in &clusters {
+    for ClusterToInstall { identity, to, .. } in &clusters {
         let _ = writeln!(told, "Installed {identity}:");
         for file in installed.files.iter().filter(|file| file.starts_with(to)) {
             let _ = writeln!(told, "  {}", file.display());
@@ -48,7 +48,7 @@ pub fn install(args: &InstallBundle) -> Result<Exit, Failure> {
 }
 
 /// Reads the bundle. With `-i`, other clusters in it are left out.
-fn read(args: &InstallBundle, server: &Server) -> Result<Vec<Cluster>, BundleError> {
+fn read(args: &InstallBundle, server: &Server) -> Result<Vec<ClusterToInstall>, BundleError> {
     let no_bundle = |why| BundleError::NoBundle { path: args.file.clone(), why };
     let mut clusters = Vec::new();
     for (name, bundle) in Archive::read(&args.file)?.clusters {
@@ -74,7 +74,7 @@ fn read(args: &InstallBundle, server: &Server) -> Result<Vec<Cluster>, BundleErr
             }
         };
         let had_certificate = to.join("tls/node.crt").exists();
-        clusters.push(Cluster { identity, bundle, is_instance, to, had_certificate });
+        clusters.push(ClusterToInstall { identity, bundle, is_instance, to, had_certificate });
     }
     match &args.instance {
         Some(name) if clusters.is_empty() => Err(no_bundle(format!("it has no cluster {name}"))),
@@ -83,7 +83,7 @@ fn read(args: &InstallBundle, server: &Server) -> Result<Vec<Cluster>, BundleErr
 }
 
 /// Returns a remark if bossd would derive another node name from the host name.
-fn another_name(clusters: &[Cluster], server: &Server) -> String {
+fn another_name(clusters: &[ClusterToInstall], server: &Server) -> String {
     let host = host_name();
     let Some(node) = clusters.iter().map(|it| it.identity.node()).find(|node| *node != host) else {
         return String::new();
@@ -111,7 +111,7 @@ fn another_name(clusters: &[Cluster], server: &Server) -> String {
 }
 
 /// Returns the commands that check the files and use them.
-fn next_steps(clusters: &[Cluster], server: &Server) -> String {
+fn next_steps(clusters: &[ClusterToInstall], server: &Server) -> String {
     let instances = clusters.iter().filter_map(|it| match server.with_files(&it.to) {
         Some(daemon @ Daemon::Instance(_)) => Some((daemon, it)),
         _ => None,
@@ -120,9 +120,11 @@ fn next_steps(clusters: &[Cluster], server: &Server) -> String {
     if !instances.is_empty() {
         return start_instances(&instances, server);
     }
-    let [Cluster { is_instance: false, bundle, to, had_certificate, .. }] = clusters else {
-        let check =
-            |it: &Cluster| format!("  bossd --check {}\n", it.to.join("cluster.toml").display());
+    let [ClusterToInstall { is_instance: false, bundle, to, had_certificate, .. }] = clusters
+    else {
+        let check = |it: &ClusterToInstall| {
+            format!("  bossd --check {}\n", it.to.join("cluster.toml").display())
+        };
         return clusters.iter().map(check).collect::<Vec<_>>().concat();
     };
     let earlier = to.strip_prefix("/etc/boss").ok().filter(|name| name.iter().count() == 1);
@@ -156,7 +158,7 @@ fn reload_or_start(had_certificate: bool, reload: &str, unit: &str) -> String {
 
 /// Returns the next steps for several clusters on a server (bossd(8), SEVERAL CLUSTERS ON ONE
 /// SERVER).
-fn start_instances(instances: &[(Daemon, &Cluster)], server: &Server) -> String {
+fn start_instances(instances: &[(Daemon, &ClusterToInstall)], server: &Server) -> String {
     let (mut checks, mut reloads, mut remarks) = (String::new(), String::new(), String::new());
     let (mut old, mut new) = (Vec::new(), Vec::new());
     for (daemon, cluster) in instances {

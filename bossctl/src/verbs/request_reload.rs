@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use control::reload::Reload;
+use control::reload::ReloadOutcome;
 
 use super::connect;
 use super::status::understood;
@@ -18,7 +18,7 @@ pub fn reload(socket: &Path, args: &args::Reload) -> Result<Exit, Failure> {
         return Ok(Exit::Done);
     }
     let text = args.json.then(|| format!("{document:#}\n"));
-    let reload: Reload = understood(document)?;
+    let reload: ReloadOutcome = understood(document)?;
     if !reload.taken && text.is_none() {
         return Err(Failure::NotReloaded(render::problems(&reload)));
     }

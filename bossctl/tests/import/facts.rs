@@ -7,7 +7,7 @@ use bossd::config::Config;
 use crate::run::{Desk, FILLED_IN, Outcome};
 
 /// The facts about one import.
-pub(crate) struct Facts {
+pub(crate) struct ExpectedImport {
     pub(crate) files: &'static [&'static str],
     /// The exit status; `None` if both 0 and 1 are right.
     pub(crate) status: Option<i32>,
@@ -41,7 +41,7 @@ pub(crate) struct Cluster {
 }
 
 /// The usual facts, for those that say nothing else.
-pub(crate) const FACTS: Facts = Facts {
+pub(crate) const FACTS: ExpectedImport = ExpectedImport {
     files: &[],
     status: Some(0),
     clusters: &[],
@@ -63,7 +63,7 @@ pub(crate) const PAIR: Cluster = Cluster {
 };
 
 /// Imports the files, and compares the result with all facts. Returns what is wrong.
-pub(crate) fn differences(desk: &Desk, facts: &Facts) -> Vec<String> {
+pub(crate) fn differences(desk: &Desk, facts: &ExpectedImport) -> Vec<String> {
     let outcome = desk.import(facts.files);
     let mut wrong = Vec::new();
     let mut compare = |what: &str, is: String, wanted: String| {
@@ -98,7 +98,7 @@ pub(crate) fn differences(desk: &Desk, facts: &Facts) -> Vec<String> {
 }
 
 /// Imports each of them, and panics with everything that is wrong.
-pub(crate) fn check(directory: &str, all: &[Facts]) {
+pub(crate) fn check(directory: &str, all: &[ExpectedImport]) {
     let desk = Desk::copy_of(directory);
     let wrong: Vec<_> = all.iter().flat_map(|facts| differences(&desk, facts)).collect();
     assert!(wrong.is_empty(), "{}", wrong.join("\n"));
@@ -177,7 +177,7 @@ fn described(priorities: &[u8], known: &BTreeSet<String>, addresses: &BTreeSet<S
 }
 
 /// Compares the report with the facts. Returns what is missing, and what must not be there.
-fn report(outcome: &Outcome, facts: &Facts) -> Vec<String> {
+fn report(outcome: &Outcome, facts: &ExpectedImport) -> Vec<String> {
     let said = words(&outcome.said);
     let mut wrong = Vec::new();
     for (title, told) in [("LOST", facts.lost), ("NEW", facts.new), ("REPAIRED", facts.repaired)] {

@@ -1,12 +1,12 @@
 //! The facts about more configurations of our own. They have the same shapes as public ones.
 
-use crate::facts::{Cluster, FACTS, Facts, PAIR, check};
+use crate::facts::{Cluster, ExpectedImport, FACTS, PAIR, check};
 
 const VOTE: &str = "third vote";
 
-const OWN: &[Facts] = &[
+const OWN: &[ExpectedImport] = &[
     // Braces on their own lines, a weight beside the tracker, a password of three words.
-    Facts {
+    ExpectedImport {
         files: &["nginx-unicast-a.conf", "nginx-unicast-b.conf"],
         clusters: &[Cluster {
             priorities: &[100, 110],
@@ -20,7 +20,7 @@ const OWN: &[Facts] = &[
         ..FACTS
     },
     // A priority that only `state MASTER` gives, and a program without a path.
-    Facts {
+    ExpectedImport {
         files: &["five-control-planes.conf"],
         clusters: &[Cluster {
             priorities: &[100, 100, 100, 100, 254],
@@ -39,7 +39,7 @@ const OWN: &[Facts] = &[
         ..FACTS
     },
     // A pipe, which keepalived passed as an argument, and a password on the command line.
-    Facts {
+    ExpectedImport {
         files: &["database-stays.conf"],
         clusters: &[Cluster {
             priorities: &[100, 120],
@@ -54,7 +54,7 @@ const OWN: &[Facts] = &[
         ..FACTS
     },
     // Scripts without a user, an undefined tracker, a placeholder, and a check that ends keepalived.
-    Facts {
+    ExpectedImport {
         files: &["half-asleep.conf"],
         status: None,
         clusters: &[Cluster {
@@ -67,7 +67,7 @@ const OWN: &[Facts] = &[
         ..FACTS
     },
     // Two jobs with the same priority, and one that can be on another server.
-    Facts {
+    ExpectedImport {
         files: &["three-jobs.conf"],
         clusters: &[
             Cluster { priorities: &[50, 100], addresses: &["192.0.2.45/32 eth0"], ..PAIR },
@@ -81,7 +81,7 @@ const OWN: &[Facts] = &[
         ..FACTS
     },
     // Rules and a routing table, priority 255, and the general script of a group.
-    Facts {
+    ExpectedImport {
         files: &["gateway.conf"],
         status: None,
         clusters: &[Cluster {
@@ -100,7 +100,7 @@ const OWN: &[Facts] = &[
         ..FACTS
     },
     // Two families of one name that no group keeps together.
-    Facts {
+    ExpectedImport {
         files: &["two-families.conf"],
         clusters: &[Cluster {
             priorities: &[80, 100],
@@ -111,7 +111,7 @@ const OWN: &[Facts] = &[
         told: &[VOTE],
         ..FACTS
     },
-    Facts {
+    ExpectedImport {
         files: &["lvs-marks.conf"],
         status: Some(1),
         clusters: &[Cluster {
@@ -126,7 +126,7 @@ const OWN: &[Facts] = &[
         ..FACTS
     },
     // No address: the scripts are the job.
-    Facts {
+    ExpectedImport {
         files: &["elastic-ip.conf"],
         status: None,
         clusters: &[Cluster {
@@ -139,7 +139,7 @@ const OWN: &[Facts] = &[
         ..FACTS
     },
     // A file for one server by name, and for the other one by `@^`.
-    Facts {
+    ExpectedImport {
         files: &["one-name.conf"],
         clusters: &[Cluster {
             priorities: &[50, 200],
@@ -149,7 +149,7 @@ const OWN: &[Facts] = &[
         told: &[VOTE, "lb1.bundle"],
         ..FACTS
     },
-    Facts {
+    ExpectedImport {
         files: &["one-line.conf"],
         clusters: &[Cluster {
             priorities: &[100, 101],
@@ -162,7 +162,7 @@ const OWN: &[Facts] = &[
         ..FACTS
     },
     // boss itself watches the interfaces of the addresses.
-    Facts {
+    ExpectedImport {
         files: &["watchers.conf"],
         status: None,
         clusters: &[Cluster {
@@ -179,7 +179,7 @@ const OWN: &[Facts] = &[
         ..FACTS
     },
     // Escaped quotes with braces between them, and addresses of servers with a needless prefix.
-    Facts {
+    ExpectedImport {
         files: &["patroni.conf"],
         clusters: &[Cluster {
             priorities: &[100, 100, 100],
@@ -194,7 +194,7 @@ const OWN: &[Facts] = &[
         ..FACTS
     },
     // A keyword without the blank after it, and a command line with a password.
-    Facts {
+    ExpectedImport {
         files: &["proxysql.conf"],
         clusters: &[Cluster {
             priorities: &[100, 150],
@@ -209,7 +209,7 @@ const OWN: &[Facts] = &[
         ..FACTS
     },
     // Scripts that get the address of the other server.
-    Facts {
+    ExpectedImport {
         files: &["redis.conf"],
         clusters: &[Cluster {
             priorities: &[100, 150],
@@ -226,7 +226,7 @@ const OWN: &[Facts] = &[
         ..FACTS
     },
     // Lists without braces, and a route that moves along.
-    Facts {
+    ExpectedImport {
         files: &["firewall.conf"],
         status: Some(1),
         clusters: &[Cluster {
@@ -246,7 +246,7 @@ const OWN: &[Facts] = &[
         ..FACTS
     },
     // A service that only the boss runs, so that its check fails on the other server.
-    Facts {
+    ExpectedImport {
         files: &["nfs.conf"],
         clusters: &[Cluster {
             priorities: &[100, 110],
@@ -261,7 +261,7 @@ const OWN: &[Facts] = &[
         ..FACTS
     },
     // A check that no instance tracks, and programs without a path.
-    Facts {
+    ExpectedImport {
         files: &["vpn.conf"],
         clusters: &[Cluster {
             priorities: &[100, 200],
@@ -274,7 +274,7 @@ const OWN: &[Facts] = &[
         told: &[VOTE, "`unused` is defined, but tracked nowhere"],
         ..FACTS
     },
-    Facts {
+    ExpectedImport {
         files: &["mail.conf"],
         clusters: &[Cluster {
             priorities: &[100, 120],

@@ -1,25 +1,25 @@
 //! The facts about the samples.
 
-use crate::facts::{Cluster, FACTS, Facts, PAIR, check};
+use crate::facts::{Cluster, ExpectedImport, FACTS, PAIR, check};
 use crate::run::Desk;
 
 /// A pair without the advice to add a third vote would be a trap.
 const VOTE: &str = "third vote";
 
-const SAMPLES: &[Facts] = &[
-    Facts {
+const SAMPLES: &[ExpectedImport] = &[
+    ExpectedImport {
         files: &["01-haproxy-pair.conf"],
         clusters: &[HAPROXY],
         told: &[VOTE, "witness", "multicast"],
         ..FACTS
     },
-    Facts {
+    ExpectedImport {
         files: &["01-haproxy-pair.conf", "01-haproxy-pair.peer.conf"],
         clusters: &[HAPROXY],
         told: &[VOTE, "102"],
         ..FACTS
     },
-    Facts {
+    ExpectedImport {
         files: &["02-kube-api.conf"],
         clusters: &[Cluster {
             priorities: &[100, 100, 101],
@@ -32,7 +32,7 @@ const SAMPLES: &[Facts] = &[
         untold: &[VOTE, "TODO"],
         ..FACTS
     },
-    Facts {
+    ExpectedImport {
         files: &["03-mysql-stays.conf"],
         clusters: &[Cluster {
             failback: "never",
@@ -45,7 +45,7 @@ const SAMPLES: &[Facts] = &[
         told: &[VOTE, "promote"],
         ..FACTS
     },
-    Facts {
+    ExpectedImport {
         files: &["04-contradictions.conf"],
         status: Some(1),
         clusters: &[CONTRADICTIONS],
@@ -54,7 +54,7 @@ const SAMPLES: &[Facts] = &[
         told: &[VOTE, "04-chk_proxy.sh", "exit 1", "timeout = \"5s\""],
         ..FACTS
     },
-    Facts {
+    ExpectedImport {
         files: &["04-contradictions.conf", "04-contradictions.peer.conf"],
         status: Some(1),
         clusters: &[CONTRADICTIONS],
@@ -62,7 +62,7 @@ const SAMPLES: &[Facts] = &[
         told: &[VOTE, "102"],
         ..FACTS
     },
-    Facts {
+    ExpectedImport {
         files: &["05-crosswise.conf"],
         clusters: &[
             Cluster {
@@ -83,7 +83,7 @@ const SAMPLES: &[Facts] = &[
         told: &[VOTE, "proxy-a", "proxy-b", "150"],
         ..FACTS
     },
-    Facts {
+    ExpectedImport {
         files: &["06-router-pair.conf"],
         status: Some(1),
         clusters: &[Cluster {
@@ -112,7 +112,7 @@ const SAMPLES: &[Facts] = &[
         told: &[VOTE],
         ..FACTS
     },
-    Facts {
+    ExpectedImport {
         files: &["07-dns-dual-stack.conf"],
         clusters: &[Cluster {
             priorities: &[100, 110],
@@ -133,7 +133,7 @@ const SAMPLES: &[Facts] = &[
         told: &[VOTE, "profile", "boss does not. Remove it", "`init_fail`"],
         ..FACTS
     },
-    Facts {
+    ExpectedImport {
         files: &["08-lvs-web.conf"],
         status: Some(1),
         clusters: &[Cluster {
@@ -145,7 +145,7 @@ const SAMPLES: &[Facts] = &[
         told: &[VOTE, "`lvs_id` and `nat_mask`"],
         ..FACTS
     },
-    Facts {
+    ExpectedImport {
         files: &["09-cloud-address.conf"],
         status: None,
         clusters: &[Cluster {
@@ -161,7 +161,7 @@ const SAMPLES: &[Facts] = &[
         told: &[VOTE, "fence-window|fence window"],
         ..FACTS
     },
-    Facts {
+    ExpectedImport {
         files: &["10-one-for-all.conf"],
         clusters: &[Cluster {
             priorities: &[90, 120, 150],
@@ -179,7 +179,7 @@ const SAMPLES: &[Facts] = &[
         ..FACTS
     },
     // The third server has no name, so the check has the invented one.
-    Facts {
+    ExpectedImport {
         files: &["alpha=10-one-for-all.conf", "beta=10-one-for-all.conf"],
         clusters: &[Cluster {
             priorities: &[100, 120, 150],
@@ -196,7 +196,7 @@ const SAMPLES: &[Facts] = &[
         untold: &[VOTE, "TODO"],
         ..FACTS
     },
-    Facts {
+    ExpectedImport {
         files: &["11-grown-by-hand.conf"],
         clusters: &[Cluster {
             priorities: &[100, 100, 100],
@@ -220,7 +220,7 @@ const SAMPLES: &[Facts] = &[
         untold: &[VOTE],
         ..FACTS
     },
-    Facts {
+    ExpectedImport {
         files: &["12-trackers.conf"],
         status: None,
         clusters: &[Cluster {

@@ -156,7 +156,7 @@ async fn listen(
     }
     let error =
         zbus::Error::InputOutput(std::sync::Arc::new(std::io::ErrorKind::ConnectionAborted.into()));
-    Err(BusError::Failed { who: LOGIND, what: "listening", error })
+    Err(BusError::Failed { callee: LOGIND, what: "listening", error })
 }
 
 #[cfg(test)]

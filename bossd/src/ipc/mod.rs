@@ -22,7 +22,7 @@ use control::hooks::{HookFile, RunnerInUse};
 use control::interface::Done;
 use control::message::Message;
 use control::model::{DemoteTime, VirtualAddress};
-use control::reload::{Change, Reload};
+use control::reload::{Change, ReloadOutcome};
 use control::task::{ChangeTask, Task};
 use election::Reason;
 use serde::{Deserialize, Serialize};
@@ -63,7 +63,7 @@ pub enum ToElector {
     Reloaded {
         /// The numbers of their [`ToExecutor::Reload`].
         asks: Vec<u64>,
-        outcome: Reload,
+        outcome: ReloadOutcome,
     },
     /// Why the certificates on the disk cannot be used; `None` if they can.
     TlsTrouble(Option<String>),

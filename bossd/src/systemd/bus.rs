@@ -12,12 +12,12 @@ use crate::clock;
 
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum BusError {
-    #[error("{who} does not answer within {patience} ({what})")]
-    Silent { who: &'static str, what: &'static str, patience: Span },
-    #[error("{who}: {what}: {error}")]
-    Failed { who: &'static str, what: &'static str, error: zbus::Error },
-    #[error("{who} did not answer a moment ago")]
-    Avoided { who: &'static str },
+    #[error("{callee} does not answer within {patience} ({what})")]
+    Silent { callee: &'static str, what: &'static str, patience: Span },
+    #[error("{callee}: {what}: {error}")]
+    Failed { callee: &'static str, what: &'static str, error: zbus::Error },
+    #[error("{callee} did not answer a moment ago")]
+    Avoided { callee: &'static str },
 }
 
 impl BusError {
@@ -67,7 +67,7 @@ impl Bus {
             state.failed.is_some_and(|at| !at.plus(AVOIDED_FOR).over_when_either(now))
         };
         if avoid {
-            return Err(BusError::Avoided { who: BUS });
+            return Err(BusError::Avoided { callee: BUS });
         }
         let made = within(BUS, "connecting", patience, self.connect()).await;
         match made {
@@ -102,7 +102,7 @@ impl Bus {
 
 /// Waits for an answer for at most `patience`. After a timeout, the call may still take effect.
 pub async fn within<T>(
-    who: &'static str,
+    callee: &'static str,
     what: &'static str,
     patience: Span,
     answer: impl Future<Output = zbus::Result<T>>,
@@ -110,8 +110,8 @@ pub async fn within<T>(
     tokio::select! {
         // In this order, so that on a busy host an answer that has arrived wins over the timeout.
         biased;
-        answer = answer => answer.map_err(|error| BusError::Failed { who, what, error }),
-        _ = clock::pause(patience) => Err(BusError::Silent { who, what, patience }),
+        answer = answer => answer.map_err(|error| BusError::Failed { callee, what, error }),
+        _ = clock::pause(patience) => Err(BusError::Silent { callee, what, patience }),
     }
 }
 

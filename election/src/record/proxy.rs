@@ -47,7 +47,7 @@ pub struct Proxy {
     pub(super) outstanding: Option<Outstanding>,
     request: Option<StoreRequest>,
     /// Writes whose promise counts if a read shows that they have landed.
-    pub(super) written: VecDeque<Written>,
+    pub(super) written: VecDeque<SentWrite>,
     /// N5: what the promise in the record permits this leader.
     pub(super) cover: Option<Cover>,
     pub(super) pre_vote: Option<AskedPreVote>,
@@ -131,7 +131,7 @@ pub(super) enum Purpose {
     Begin,
 }
 
-pub(super) struct Written {
+pub(super) struct SentWrite {
     pub nonce: u64,
     pub sent: Moment,
     pub purpose: Purpose,
@@ -320,7 +320,7 @@ impl Proxy {
             Purpose::Begin => self.cover = None,
             Purpose::Vote(_) | Purpose::Promise(_) => {}
         }
-        self.written.push_back(Written { nonce: record.nonce, sent: now, purpose });
+        self.written.push_back(SentWrite { nonce: record.nonce, sent: now, purpose });
         if self.written.len() > MOST_WRITES {
             self.written.pop_front();
         }

@@ -12,7 +12,7 @@ use super::jobs::{Job, Share};
 use super::names::interface_name;
 use super::secrets::shown;
 use super::toml::{Section, Spread, time};
-use super::weights::{Watch, mend};
+use super::weights::{WeightedTracker, mend};
 use super::{processes, programs};
 use crate::import::host::Host;
 
@@ -26,11 +26,12 @@ pub(super) fn of(
     host: &dyn Host,
     findings: &mut Findings,
 ) -> Spread {
-    let mut watches: Vec<_> = job.shares.iter().map(|share| Watch::all(share, findings)).collect();
+    let mut watches: Vec<_> =
+        job.shares.iter().map(|share| WeightedTracker::all(share, findings)).collect();
     mend(job, &mut watches, is_complete, findings);
     let servers = job.shares.iter().zip(&watches).zip(covered);
     let all = servers.map(|((share, watches), covered)| {
-        let mut checks = Checks::new(covered);
+        let mut checks = CheckSections::new(covered);
         for watch in watches {
             checks.add(watch, share, host, findings);
         }
@@ -47,7 +48,7 @@ pub(super) fn of(
 }
 
 /// The checks of one server.
-struct Checks<'w> {
+struct CheckSections<'w> {
     /// The interfaces that boss watches by itself.
     covered: &'w BTreeSet<String>,
     /// Those that must be up, and have a check.
@@ -56,7 +57,7 @@ struct Checks<'w> {
     sections: Vec<Section>,
 }
 
-impl<'w> Checks<'w> {
+impl<'w> CheckSections<'w> {
     fn new(covered: &'w BTreeSet<String>) -> Self {
         let (interfaces, names) = (BTreeSet::new(), BTreeSet::new());
         Self { covered, interfaces, names, sections: Vec::new() }
@@ -64,7 +65,7 @@ impl<'w> Checks<'w> {
 
     fn add(
         &mut self,
-        watch: &Watch<'_>,
+        watch: &WeightedTracker<'_>,
         share: &Share<'_>,
         host: &dyn Host,
         findings: &mut Findings,
@@ -99,7 +100,7 @@ impl<'w> Checks<'w> {
     /// Returns `None` if boss watches the same without a check.
     fn draft(
         &mut self,
-        watch: &Watch<'_>,
+        watch: &WeightedTracker<'_>,
         share: &Share<'_>,
         host: &dyn Host,
         findings: &mut Findings,

@@ -13,7 +13,7 @@ use super::jobs::{Job, Share, Site};
 use super::names::{ServerNames, host_name, is_name};
 use super::toml::Section;
 use crate::import::host::Host;
-use crate::import::plan::{Member, Source};
+use crate::import::plan::{ImportedMember, Source};
 
 /// A server of a cluster, as far as it is known.
 pub(super) struct Known {
@@ -337,8 +337,8 @@ fn tell_mixed_priorities(job: &Job<'_>, findings: &mut Findings) {
 
 impl Known {
     /// Returns it with the port of this cluster.
-    pub(super) fn member(&self, port: u16) -> Member {
-        Member {
+    pub(super) fn member(&self, port: u16) -> ImportedMember {
+        ImportedMember {
             name: self.name.clone(),
             address: self.address.ok().map(|ip| SocketAddr::new(ip, port).to_string()),
             priority: self.priority,

@@ -40,7 +40,7 @@ use names::ServerNames;
 use toml::Section;
 
 use super::host::Host;
-use super::plan::{Cluster, Import, Source};
+use super::plan::{Import, ImportedCluster, Source};
 use crate::cluster_files::ClusterFiles;
 
 /// Returns the clusters with their files, and what an operator should know. There is no cluster if
@@ -73,7 +73,7 @@ fn cluster(
     host: &dyn Host,
     names: &mut ServerNames,
     findings: &mut Findings,
-) -> Cluster {
+) -> ImportedCluster {
     let port = u16::try_from(index).unwrap_or_default().saturating_mul(10).saturating_add(PORT);
     let members = members::of(job, host, names, findings);
     let is_complete = members.len() == job.shares.len();
@@ -105,7 +105,7 @@ fn cluster(
     };
     let members = members.iter().map(|member| member.member(port)).collect();
     let instances = job.instances().map(|instance| instance.name.clone());
-    Cluster { name: job.name.clone(), instances: distinct(instances), members, files }
+    ImportedCluster { name: job.name.clone(), instances: distinct(instances), members, files }
 }
 
 /// Returns the name of a member and its node.toml, which begins with its name: a server with an

@@ -27,12 +27,14 @@ pub(super) fn hook(job: &Job<'_>, findings: &mut Findings) -> Option<String> {
 }
 
 fn of_share(share: &Share<'_>) -> Option<String> {
-    let routes: Vec<_> = share.instances.iter().flat_map(|it| &it.routes).map(Entry::of).collect();
-    let rules: Vec<_> = share.instances.iter().flat_map(|it| &it.rules).map(Entry::of).collect();
+    let routes: Vec<_> =
+        share.instances.iter().flat_map(|it| &it.routes).map(RouteOrRule::of).collect();
+    let rules: Vec<_> =
+        share.instances.iter().flat_map(|it| &it.rules).map(RouteOrRule::of).collect();
     if routes.is_empty() && rules.is_empty() {
         return None;
     }
-    let set = |entry: &Entry| format!("{} route replace {}", entry.ip(), entry.words);
+    let set = |entry: &RouteOrRule| format!("{} route replace {}", entry.ip(), entry.words);
     let set_routes = routes.iter().map(set);
     // `ip rule` has no `replace`, and would add the same rule again.
     let set_rules = rules.iter().map(|entry| {
@@ -41,7 +43,7 @@ fn of_share(share: &Share<'_>) -> Option<String> {
     });
     let set = hook::all_must_succeed(set_routes.chain(set_rules).collect());
     let unset = |kind: &'static str| {
-        move |entry: &Entry| format!("{} {kind} del {} 2>/dev/null", entry.ip(), entry.words)
+        move |entry: &RouteOrRule| format!("{} {kind} del {} 2>/dev/null", entry.ip(), entry.words)
     };
     let unset_rules = rules.iter().map(unset("rule"));
     let unset = unset_rules.chain(routes.iter().map(unset("route")));
@@ -57,14 +59,14 @@ fn of_share(share: &Share<'_>) -> Option<String> {
 }
 
 /// A route or a rule for ip(8).
-struct Entry {
+struct RouteOrRule {
     words: String,
     is_ipv6: bool,
     /// Words that only keepalived knows.
     dropped: Vec<String>,
 }
 
-impl Entry {
+impl RouteOrRule {
     fn of(statement: &Statement) -> Self {
         let mut words = Vec::new();
         let mut dropped = Vec::new();

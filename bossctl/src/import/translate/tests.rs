@@ -184,7 +184,7 @@ impl Import {
 }
 
 /// Reads what was written as each member does. Before that, the placeholders are filled in.
-fn read(cluster: &Cluster) -> Vec<Config> {
+fn read(cluster: &ImportedCluster) -> Vec<Config> {
     let files = &cluster.files;
     let read = |(name, node): (&String, &String)| {
         let source =

@@ -11,7 +11,7 @@ use super::findings::Findings;
 use super::jobs::{Job, Share};
 
 /// Something that a server watches for a job, however many instances track it.
-pub(super) struct Watch<'s> {
+pub(super) struct WeightedTracker<'s> {
     pub(super) tracker: &'s Tracker,
     /// The one that moves the job, if the instances have different ones.
     pub(super) weight: Weight,
@@ -19,7 +19,7 @@ pub(super) struct Watch<'s> {
     is_ignored: bool,
 }
 
-impl<'s> Watch<'s> {
+impl<'s> WeightedTracker<'s> {
     /// Returns everything that a server watches.
     pub(super) fn all(share: &Share<'s>, findings: &mut Findings) -> Vec<Self> {
         let mut all: Vec<Self> = Vec::new();
@@ -84,7 +84,7 @@ fn strength(weight: Weight) -> u16 {
 /// `is_complete` tells that the priorities of all servers are known.
 pub(super) fn mend(
     job: &Job<'_>,
-    watches: &mut [Vec<Watch<'_>>],
+    watches: &mut [Vec<WeightedTracker<'_>>],
     is_complete: bool,
     findings: &mut Findings,
 ) {
@@ -123,7 +123,7 @@ pub(super) fn mend(
 }
 
 /// Says what differs if the same faults are on all servers.
-fn tell_all_fail(watches: &[Vec<Watch<'_>>], findings: &mut Findings) {
+fn tell_all_fail(watches: &[Vec<WeightedTracker<'_>>], findings: &mut Findings) {
     let trackers = watches.iter().flatten().map(|watch| watch.tracker);
     let faults = trackers.filter(|it| it.weight == Weight::Fault && it.never.is_none());
     let mut places = faults.map(|tracker| tracker.at.clone()).peekable();
@@ -150,12 +150,12 @@ fn own_id(tracker: &Tracker) -> (&'static str, String) {
 /// Returns the trackers whose failure on the preferred server leaves it the preferred one.
 fn too_small(
     job: &Job<'_>,
-    watches: &[Vec<Watch<'_>>],
+    watches: &[Vec<WeightedTracker<'_>>],
     stays: bool,
     findings: &mut Findings,
 ) -> Vec<(&'static str, String)> {
-    let best = |(share, watches): (&Share<'_>, &Vec<Watch<'_>>)| {
-        let gains: u16 = watches.iter().map(Watch::gain).fold(0, u16::saturating_add);
+    let best = |(share, watches): (&Share<'_>, &Vec<WeightedTracker<'_>>)| {
+        let gains: u16 = watches.iter().map(WeightedTracker::gain).fold(0, u16::saturating_add);
         let priority = u16::from(share.priority());
         if priority == OWNER { OWNER } else { priority.saturating_add(gains).min(OWNER - 1) }
     };

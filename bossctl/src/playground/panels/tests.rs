@@ -19,10 +19,10 @@ fn node(name: &str, state: State, own: Option<Own>, link: Option<Link>, notes: &
     Row { name: name.to_owned(), state, own, role: None, link, checks: None, notes }
 }
 
-fn reign(node: &str, epoch: u64, from: &str, until: Option<&str>, before: Before) -> Reign {
+fn reign(node: &str, epoch: u64, from: &str, until: Option<&str>, before: Before) -> ShownReign {
     let until = until.map(str::to_owned);
     let entry = Entry { node: node.to_owned(), epoch, from_ms: 0, until_ms: None, before };
-    Reign { from: from.to_owned(), until, for_ms: 4_333, entry }
+    ShownReign { from: from.to_owned(), until, for_ms: 4_333, entry }
 }
 
 /// Alpha is lost, beta has taken over, gamma is drained and isolated.
@@ -53,14 +53,14 @@ fn overview() -> Overview {
     }
 }
 
-fn picture() -> Picture {
+fn picture() -> PlaygroundPicture {
     let log = |node: &str, at: u32, level: &str, text: &str| LogLine {
         node: node.to_owned(),
         time: format!("12:00:{at:02}.123"),
         level: level.to_owned(),
         text: text.to_owned(),
     };
-    Picture {
+    PlaygroundPicture {
         overview: overview(),
         reigns: vec![
             reign("alpha", 1_790_000_003, "12:00:01.000", Some("12:00:05.333"), Before::First),
@@ -90,7 +90,7 @@ fn picture() -> Picture {
     }
 }
 
-fn drawn(picture: &Picture, colour: bool, width: u16, height: u16) -> Buffer {
+fn drawn(picture: &PlaygroundPicture, colour: bool, width: u16, height: u16) -> Buffer {
     let mut buffer = Buffer::empty(Rect::new(0, 0, width, height));
     draw(picture, Paint { colour }, &mut buffer);
     buffer
@@ -127,7 +127,7 @@ fn without_colour_the_screen_has_no_colours() {
 
 #[test]
 fn a_key_shows_what_all_keys_do() {
-    let picture = Picture { help: true, ..picture() };
+    let picture = PlaygroundPicture { help: true, ..picture() };
     golden("80x24-help.txt", &letters(&drawn(&picture, false, 80, 24)));
 }
 
@@ -160,7 +160,7 @@ fn nine_nodes_leave_room_for_what_happened_and_the_keys() {
 #[test]
 fn the_screen_can_be_drawn_in_every_size() {
     for help in [false, true] {
-        let picture = Picture { help, ..picture() };
+        let picture = PlaygroundPicture { help, ..picture() };
         for width in [1, 2, 5, 10, 19, 20, 21, 40, 79, 80, 119, 120, 121, 160] {
             for height in 1..=45 {
                 drawn(&picture, true, width, height);

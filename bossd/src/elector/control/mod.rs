@@ -14,7 +14,7 @@ mod tests;
 
 use control::interface::{Done, Refusal};
 use control::preview::Preview;
-use control::reload::Reload;
+use control::reload::ReloadOutcome;
 use tokio::sync::{mpsc, oneshot};
 
 use super::joining::tokens::Tokens;
@@ -74,7 +74,7 @@ pub struct ReloadRequest {
     /// The caller, which is permitted to request it.
     pub by: Caller,
     /// Receives the result, if the client waits for it.
-    pub reply: Option<oneshot::Sender<Reload>>,
+    pub reply: Option<oneshot::Sender<ReloadOutcome>>,
 }
 
 /// The channels from the control socket to the election thread, and the look-ups.

@@ -23,7 +23,7 @@ use control::interface::{
 use control::message::Say;
 use control::model::{Level, Status, Taken};
 use control::preview::{OrderKind, Preview, PreviewOrder};
-use control::reload::Reload;
+use control::reload::ReloadOutcome;
 use control::varlink::{Call, Decoder, MAX_MESSAGE, MAX_REPLY, Reply, decode, encode};
 use election::Span;
 use nix::unistd::{getgid, getuid};
@@ -218,10 +218,10 @@ fn a_reload_is_answered_when_it_is_done_or_at_once_and_is_not_for_readers() {
     let waits = std::thread::spawn(move || client.reload(true));
     let asked = bed.reloads.blocking_recv().expect("asked for");
     let node = "beta".to_owned();
-    let outcome = Reload { node, taken: true, ..Reload::default() };
+    let outcome = ReloadOutcome { node, taken: true, ..ReloadOutcome::default() };
     asked.reply.expect("the client waits").send(outcome.clone()).expect("it still does");
     let told = waits.join().expect("no panic").expect("answered");
-    assert_eq!(serde_json::from_value::<Reload>(told).expect("understood"), outcome);
+    assert_eq!(serde_json::from_value::<ReloadOutcome>(told).expect("understood"), outcome);
 
     let bed = Bed::new(reader(), ControlLimits::default());
     let refused = bed.client().reload(true).expect_err("not permitted");

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use control::reload::{Change, Effect, Reload};
+use control::reload::{Change, Effect, ReloadOutcome};
 use election::{Moment, Span};
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot, watch};
@@ -38,7 +38,7 @@ pub(in crate::elector) struct Reloading {
     first_access: AbortHandle,
     /// The number of the last request.
     asked: u64,
-    waiting: BTreeMap<u64, oneshot::Sender<Reload>>,
+    waiting: BTreeMap<u64, oneshot::Sender<ReloadOutcome>>,
     /// The number of the last check, and its deadline. `until` is `None` while no check runs.
     checks: u64,
     until: Option<Moment>,
@@ -181,7 +181,7 @@ impl Driver {
     }
 
     /// Sends the result of a reload to the clients that asked for it.
-    pub(super) fn handle_reloaded(&mut self, asks: &[u64], outcome: &Reload) {
+    pub(super) fn handle_reloaded(&mut self, asks: &[u64], outcome: &ReloadOutcome) {
         for ask in asks {
             if let Some(reply) = self.reloading.waiting.remove(ask) {
                 // This fails if the client has given up.

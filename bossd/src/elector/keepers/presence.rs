@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use control::history::MemberChange;
+use control::history::MemberEvent;
 use control::model::{Phase, Presence, Standing, Status};
 use election::{ClusterState, Moment, NodeId, Span};
 
@@ -109,7 +109,7 @@ impl Driver {
             let ago_ms = member.last_seen_ms.filter(|_| event != BACK).unwrap_or_default();
             let at_s = wall_s.saturating_sub(ago_ms / 1_000);
             let (member, event) = (name.clone(), event.to_owned());
-            self.background.member_log.record(term, MemberChange { at_s, member, event, text });
+            self.background.member_log.record(term, MemberEvent { at_s, member, event, text });
         }
         for change in self.background.member_log.new_checks(wall_s, &status.members) {
             self.background.member_log.record(term, change);

@@ -8,7 +8,7 @@ mod checks;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use control::history::MemberChange;
+use control::history::MemberEvent;
 use control::model;
 use election::{GivenRole, Member, Members, NodeId, Roles};
 
@@ -32,11 +32,11 @@ const REMARKED_S: u64 = 24 * 60 * 60;
 
 /// All known changes. Each picture has a copy, so they are shared.
 #[derive(Debug, Clone, Default)]
-pub struct MemberLog(Arc<BTreeMap<ChangeId, MemberChange>>);
+pub struct MemberLog(Arc<BTreeMap<ChangeId, MemberEvent>>);
 
 impl MemberLog {
     /// Records a change as the leader of this term.
-    pub fn record(&mut self, term: u64, change: MemberChange) {
+    pub fn record(&mut self, term: u64, change: MemberEvent) {
         let last = self.0.range((term, 0)..=(term, u32::MAX)).next_back();
         let number = last.map_or(0, |((_, number), _)| number.saturating_add(1));
         self.add((term, number), change);
@@ -47,12 +47,12 @@ impl MemberLog {
         for RecordedChange { id, ago_s, member, event, text } in changes {
             if !self.0.contains_key(&id) {
                 let at_s = wall_s.saturating_sub(ago_s);
-                self.add(id, MemberChange { at_s, member, event, text });
+                self.add(id, MemberEvent { at_s, member, event, text });
             }
         }
     }
 
-    fn add(&mut self, id: ChangeId, change: MemberChange) {
+    fn add(&mut self, id: ChangeId, change: MemberEvent) {
         let changes = Arc::make_mut(&mut self.0);
         changes.insert(id, change);
         while changes.len() > MOST_CHANGES {
@@ -70,7 +70,7 @@ impl MemberLog {
     /// Returns the changes after this one, or all of them, for the other members.
     pub fn after(&self, wall_s: u64, known: Option<ChangeId>) -> Vec<RecordedChange> {
         let new = self.0.iter().filter(|(id, _)| known.is_none_or(|known| **id > known));
-        let recorded = |(id, change): (&ChangeId, &MemberChange)| RecordedChange {
+        let recorded = |(id, change): (&ChangeId, &MemberEvent)| RecordedChange {
             id: *id,
             ago_s: wall_s.saturating_sub(change.at_s),
             member: change.member.clone(),
@@ -109,7 +109,7 @@ impl MemberLog {
     }
 
     /// Returns the changes for display, the newest first. Two leaders may have recorded the same.
-    pub fn tell(&self) -> Vec<MemberChange> {
+    pub fn tell(&self) -> Vec<MemberEvent> {
         let mut known = BTreeMap::<&str, &str>::new();
         let news = self.0.values().filter(|change| {
             let event = change.event.as_str();
@@ -128,8 +128,8 @@ fn is_presence(event: &str) -> bool {
 }
 
 /// Returns the differences between two lists of members, which happen at this time.
-pub fn list_changes(at_s: u64, before: &Members, after: &Members) -> Vec<MemberChange> {
-    let change = |member: &str, (event, text): (&str, String)| MemberChange {
+pub fn list_changes(at_s: u64, before: &Members, after: &Members) -> Vec<MemberEvent> {
+    let change = |member: &str, (event, text): (&str, String)| MemberEvent {
         at_s,
         member: member.to_owned(),
         event: event.to_owned(),
@@ -145,8 +145,8 @@ pub fn list_changes(at_s: u64, before: &Members, after: &Members) -> Vec<MemberC
 }
 
 /// Returns the differences between two assignments of the roles, which happen at this time.
-pub fn role_changes(at_s: u64, before: &Roles, after: &Roles) -> Vec<MemberChange> {
-    let change = |member: &NodeId, what: String| MemberChange {
+pub fn role_changes(at_s: u64, before: &Roles, after: &Roles) -> Vec<MemberEvent> {
+    let change = |member: &NodeId, what: String| MemberEvent {
         at_s,
         member: member.to_string(),
         event: ROLE.to_owned(),
@@ -193,9 +193,9 @@ mod tests {
 
     use super::*;
 
-    fn presence(member: &str, event: &str) -> MemberChange {
+    fn presence(member: &str, event: &str) -> MemberEvent {
         let (member, event) = (member.to_owned(), event.to_owned());
-        MemberChange { at_s: 100, text: format!("{member} {event}"), member, event }
+        MemberEvent { at_s: 100, text: format!("{member} {event}"), member, event }
     }
 
     fn texts(log: &MemberLog) -> Vec<String> {

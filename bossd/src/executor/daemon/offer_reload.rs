@@ -5,7 +5,7 @@
 
 use std::rc::Rc;
 
-use control::reload::{Effect, Reload};
+use control::reload::{Effect, ReloadOutcome};
 use election::{Moment, Span};
 use tokio::sync::oneshot;
 use tracing::{error, info, warn};
@@ -218,7 +218,8 @@ impl Daemon {
         for note in &notes {
             warn!("{note}");
         }
-        let outcome = Reload { node: self.me(), taken: true, changes, problems: Vec::new(), notes };
+        let outcome =
+            ReloadOutcome { node: self.me(), taken: true, changes, problems: Vec::new(), notes };
         self.finish_reload(asks, outcome);
     }
 
@@ -275,11 +276,11 @@ impl Daemon {
         );
         let asks =
             self.reloads.under_way.take().map(|under_way| under_way.asks).unwrap_or_default();
-        let outcome = Reload { node: self.me(), problems, ..Reload::default() };
+        let outcome = ReloadOutcome { node: self.me(), problems, ..ReloadOutcome::default() };
         self.finish_reload(asks, outcome);
     }
 
-    fn finish_reload(&mut self, asks: Vec<u64>, outcome: Reload) {
+    fn finish_reload(&mut self, asks: Vec<u64>, outcome: ReloadOutcome) {
         systemd::ready();
         if !asks.is_empty() {
             self.tell(ToElector::Reloaded { asks, outcome });

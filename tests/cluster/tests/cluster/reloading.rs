@@ -15,7 +15,7 @@ use bossctl::playground::ports::reserve;
 use control::client::{Client, PATIENCE};
 use control::interface::Resign;
 use control::model::{Level, Status};
-use control::reload::{Effect, Reload};
+use control::reload::{Effect, ReloadOutcome};
 use harness::{Bed, bossctl, until};
 use nix::sys::signal::{Signal, kill};
 use nix::sys::stat::Mode;
@@ -25,13 +25,13 @@ use crate::keepalived::write_script;
 use crate::{three, with_script};
 
 /// Reloads the files of a node, and returns the result.
-pub(crate) fn reload(bed: &Bed, index: usize) -> Reload {
+pub(crate) fn reload(bed: &Bed, index: usize) -> ReloadOutcome {
     let document = bed.client(index).reload(true).expect("answered");
     serde_json::from_value(document).expect("a reload")
 }
 
 /// Returns the keys with the effect of each.
-pub(crate) fn effects(reload: &Reload) -> Vec<(&str, Effect)> {
+pub(crate) fn effects(reload: &ReloadOutcome) -> Vec<(&str, Effect)> {
     reload.changes.iter().map(|change| (change.key.as_str(), change.effect)).collect()
 }
 
@@ -264,7 +264,7 @@ fn a_request_during_a_reload_is_answered_by_the_next_reload() {
     let socket = bed.node(0).socket();
     let ask = move || {
         let socket = socket.clone();
-        std::thread::spawn(move || -> Reload {
+        std::thread::spawn(move || -> ReloadOutcome {
             let mut client = Client::connect(&socket, PATIENCE).expect("it listens");
             serde_json::from_value(client.reload(true).expect("answered")).expect("a reload")
         })

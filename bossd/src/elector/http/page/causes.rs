@@ -1,7 +1,7 @@
 //! Explains why a server became boss. The cause is a word, as in `bossctl history`. The changes of
 //! the members say more about it.
 
-use control::history::{Entry, History, MemberChange};
+use control::history::{Entry, History, MemberEvent};
 
 use super::times::duration;
 use crate::elector::view::member_log::{BACK, LEFT, LOST};
@@ -47,7 +47,7 @@ pub(super) fn without_boss(entry: &Entry) -> Option<String> {
 }
 
 /// Returns how a member had gone when the next boss began to act, if it had.
-fn gone<'h>(history: &'h History, member: &str, began_s: u64) -> Option<&'h MemberChange> {
+fn gone<'h>(history: &'h History, member: &str, began_s: u64) -> Option<&'h MemberEvent> {
     let noted_s = began_s.saturating_add(NOTED_WITHIN_S);
     let known = presence(history, member).skip_while(|change| change.at_s > noted_s);
     // It may have come back meanwhile.
@@ -57,7 +57,7 @@ fn gone<'h>(history: &'h History, member: &str, began_s: u64) -> Option<&'h Memb
 
 /// Returns the loss of a member that could not have handed over itself. A loss is noted about a
 /// second late.
-fn lost_before<'h>(history: &'h History, member: &str, next: &Entry) -> Option<&'h MemberChange> {
+fn lost_before<'h>(history: &'h History, member: &str, next: &Entry) -> Option<&'h MemberEvent> {
     let began_s = next.seen_s?;
     gone(history, member, began_s)
         .filter(|change| change.event == LOST && change.at_s <= began_s.saturating_add(1))
@@ -73,7 +73,7 @@ fn was_stopped(history: &History, member: &str, next: &Entry) -> bool {
 pub(super) fn presence<'h>(
     history: &'h History,
     member: &str,
-) -> impl Iterator<Item = &'h MemberChange> {
+) -> impl Iterator<Item = &'h MemberEvent> {
     let is_presence = |event: &str| [LEFT, LOST, BACK].contains(&event);
     history.members.iter().filter(move |it| it.member == member && is_presence(&it.event))
 }
@@ -90,7 +90,7 @@ mod tests {
         let [new, old] = &mut *history.entries else { panic!("two entries") };
         (new.node, old.node) = ("beta".to_owned(), "alpha".to_owned());
         (new.cause, new.seen_s) = (cause.to_owned(), Some(1_000));
-        let change = |(at_s, event): &(u64, &str)| MemberChange {
+        let change = |(at_s, event): &(u64, &str)| MemberEvent {
             at_s: *at_s,
             member: "alpha".to_owned(),
             event: (*event).to_owned(),

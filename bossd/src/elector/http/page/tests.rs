@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use control::history::{Entry, History, MemberChange};
+use control::history::{Entry, History, MemberEvent};
 use control::model::{Check, CheckState, Kind, Paused, Phase, Presence, Status, TroubledObserver};
 use election::Epoch;
 
@@ -290,7 +290,7 @@ fn a_long_history_is_short_at_first_and_the_whole_page_stays_small() {
         ..entry.clone()
     });
     case.history.entries = entries.collect();
-    let change = |at: u64| MemberChange {
+    let change = |at: u64| MemberEvent {
         // Several in one second.
         at_s: NOW_S - at / 4,
         member: "beta".to_owned(),

@@ -3,7 +3,7 @@
 
 use std::cmp::Reverse;
 
-use control::history::{Entry, MemberChange};
+use control::history::{Entry, MemberEvent};
 use control::message::Message;
 
 use super::causes::{cause, without_boss};
@@ -30,7 +30,7 @@ struct Event<'s> {
 enum What<'s> {
     /// With its index in the history.
     Boss(usize, &'s Entry),
-    Member(&'s MemberChange),
+    Member(&'s MemberEvent),
     Message(&'s Message),
 }
 

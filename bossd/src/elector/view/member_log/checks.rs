@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use control::history::{Entry, MemberChange};
+use control::history::{Entry, MemberEvent};
 use control::model::{CheckState, Member};
 use election::Cause;
 
@@ -20,7 +20,7 @@ const RECORDED_WITHIN_S: u64 = 5;
 
 impl MemberLog {
     /// Returns the changes of the members' checks that are not recorded yet.
-    pub fn new_checks(&self, at_s: u64, members: &[Member]) -> Vec<MemberChange> {
+    pub fn new_checks(&self, at_s: u64, members: &[Member]) -> Vec<MemberEvent> {
         let all = members.iter().flat_map(|it| it.checks.iter().map(move |check| (it, check)));
         let news = all.filter_map(|(member, check)| {
             let name = format!("check {} of {}", check.name, member.name);
@@ -33,7 +33,7 @@ impl MemberLog {
                 CheckState::Failing | CheckState::Ok | CheckState::Waiting => return None,
             };
             let (member, event) = (member.name.clone(), event.to_owned());
-            Some(MemberChange { at_s, member, event, text: format!("{name} {outcome}") })
+            Some(MemberEvent { at_s, member, event, text: format!("{name} {outcome}") })
         });
         news.collect()
     }
@@ -66,7 +66,7 @@ impl MemberLog {
 }
 
 /// Returns which check of which member a change is about: the text up to the name of the member.
-pub(super) fn subject(change: &MemberChange) -> Option<&str> {
+pub(super) fn subject(change: &MemberEvent) -> Option<&str> {
     if ![ILL, HEALTHY].contains(&change.event.as_str()) {
         return None;
     }
