@@ -22,6 +22,12 @@ pub(super) fn read_by(program: &Path, arguments: &[String]) -> Option<PathBuf> {
             _ if SHELLS.contains(&name) => ['c', 'c'],
             _ => ['e', 'r'],
         };
+        // Hooks start in the root directory. A shell searches its PATH for a name without a slash.
+        let is_path = |word: &&String| word.contains('/') || !SHELLS.contains(&name);
+        if let Some(word) = arguments.first().filter(|word| !word.starts_with('-')).filter(is_path)
+        {
+            return Some(Path::new("/").join(word));
+        }
         for word in arguments {
             match word.strip_prefix('-') {
                 Some(option) if !option.starts_with('-') && option.contains(text) => return None,
@@ -82,6 +88,8 @@ mod tests {
         for (line, wanted) in [
             ("/bin/sh /ka/x.sh up", Some("/ka/x.sh")),
             ("/bin/bash -e /ka/x.sh", Some("/ka/x.sh")),
+            ("/bin/sh ka/x.sh /ka/state", Some("/ka/x.sh")),
+            ("/usr/bin/perl x.pl", Some("/x.pl")),
             ("/usr/bin/python3.11 -u /ka/x.py", Some("/ka/x.py")),
             ("/usr/bin/env python3 /ka/x.py", Some("/ka/x.py")),
             ("/usr/bin/nice -n 5 /ka/x.sh up", Some("/ka/x.sh")),

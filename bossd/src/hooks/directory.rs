@@ -66,6 +66,12 @@ impl Hook {
             _ => &self.path,
         }
     }
+
+    /// Returns whether a program such as nice(1) executes the script, and no interpreter reads it.
+    pub(crate) fn has_starter(&self) -> bool {
+        let HookKind::Script { arguments, behind: Some(_) } = &self.kind else { return false };
+        super::behind::read_by(&self.path, arguments).is_none()
+    }
 }
 
 /// A file that is not a hook, and why.

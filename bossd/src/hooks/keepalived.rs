@@ -93,10 +93,9 @@ fn other_user(script: &Script) -> Option<&Account> {
 /// among them: an update may have replaced them together with their libraries.
 pub(crate) fn to_keep(config: &KeepalivedConfig) -> Vec<Hook> {
     let is_script = |hook: &Hook| match &hook.kind {
-        // A program such as nice(1) could not start the copy if /run is mounted with noexec.
-        HookKind::Script { arguments, behind: Some(_) } => read_by(&hook.path, arguments).is_some(),
+        HookKind::Script { behind: Some(_), .. } if !hook.has_starter() => true,
         HookKind::Pipe { .. } => false,
-        _ => startable::is_script(&hook.path),
+        _ => startable::is_script(hook.script()),
     };
     calls(config, HookState::Backup, 0).into_iter().filter(is_script).collect()
 }
@@ -165,13 +164,22 @@ fn judge(script: &Script) -> Result<(), Distrust> {
         let read = read_by(path, &script.arguments);
         return read.map_or(Ok(()), |read| access::check_file(&read, account, ids));
     }
+    judge_program(path)?;
+    match behind(path, &script.arguments) {
+        Some(behind) if read_by(path, &script.arguments).is_none() => judge_program(&behind),
+        Some(behind) => trust::check(&behind),
+        None => Ok(()),
+    }
+}
+
+/// Checks a file that is executed with the rights of bossd.
+fn judge_program(path: &Path) -> Result<(), Distrust> {
     trust::check(path)?;
     let runs = path.metadata().is_ok_and(|meta| meta.is_file() && meta.mode() & 0o111 != 0);
     if !runs {
-        return Err(Distrust::NotExecutable { path: path.clone() });
+        return Err(Distrust::NotExecutable { path: path.to_owned() });
     }
-    startable::check(path)?;
-    behind(path, &script.arguments).map_or(Ok(()), |behind| trust::check(&behind))
+    Ok(startable::check(path)?)
 }
 
 #[cfg(test)]
@@ -329,5 +337,28 @@ mod tests {
             panic!("it is a script");
         };
         assert_eq!(behind.as_ref(), Some(&file));
+    }
+
+    #[test]
+    fn a_script_that_nice_starts_is_checked_and_kept_like_any_other() {
+        use std::os::unix::fs::PermissionsExt;
+        let home = tempfile::tempdir().expect("a directory");
+        let file = home.path().join("notify.sh");
+        let backup = script("notify-backup", &["-n", "5", &file.display().to_string(), "down"]);
+        let backup = Some(Script { path: "/usr/bin/nice".into(), ..backup });
+        let section = KeepalivedSection { backup, ..KeepalivedSection::default() };
+        let config = KeepalivedConfig { sections: vec![section] };
+        let why = |text: &str, mode| {
+            std::fs::write(&file, text).expect("ours");
+            std::fs::set_permissions(&file, std::fs::Permissions::from_mode(mode)).expect("ours");
+            refused(&config).first().map(|it| it.reason.to_string()).unwrap_or_default()
+        };
+        assert!(why("#!/bin/sh\r\n", 0o755).contains("carriage return"));
+        assert!(why("#!/bin/sh\n", 0o644).contains("chmod"));
+        assert_eq!(why("#!/bin/sh -e\n", 0o755), "");
+        let kept = crate::hooks::kept::keep(home.path(), &to_keep(&config)).expect("copied");
+        let kept = kept[0].kept.as_ref().expect("it is kept");
+        assert!(kept.copy.is_some());
+        assert_eq!(kept.interpreter, ["/bin/sh", "-e"]);
     }
 }

@@ -32,6 +32,10 @@ pub struct Kept {
     /// An interpreter gets the file as an argument, so it need not be executable.
     #[serde(default)]
     is_argument: bool,
+    /// The words of the first line of a script. A program such as nice(1) gets them before the copy,
+    /// which it could not execute if the run directory is mounted with noexec.
+    #[serde(default)]
+    pub(crate) interpreter: Vec<String>,
     #[serde(skip)]
     memory: Memory,
 }
@@ -93,6 +97,7 @@ pub fn keep(run_directory: &Path, hooks: &[Hook]) -> Result<Vec<Hook>, String> {
         }
         let (file, identity, text) = read(&path, room.min(MOST))?;
         let mut memory = Memory::default();
+        let interpreter = text.as_deref().map(start::interpreter).unwrap_or_default();
         let copy = if let Some(text) = text {
             room = room.saturating_sub(identity.size);
             let place = place_of(&path, &mut directories);
@@ -102,7 +107,8 @@ pub fn keep(run_directory: &Path, hooks: &[Hook]) -> Result<Vec<Hook>, String> {
             memory.file = Some(Arc::new(OpenFile(Some(file))));
             None
         };
-        let kept = Kept { copy, identity, is_argument: path != hook.path, memory };
+        let is_argument = path != hook.path && !hook.has_starter();
+        let kept = Kept { copy, identity, is_argument, interpreter, memory };
         hook.kept = Some(kept.clone());
         index.push(IndexEntry { name: hook.name.clone(), path, kept });
     }

@@ -38,11 +38,18 @@ impl HookProgram {
 
     /// Returns the arguments of a call of this program.
     pub(super) fn arguments(&self, call: &Call) -> Vec<String> {
-        let word = |word: &String| match &self.script {
-            Some(script) if call.hook.script() == Path::new(word) => script.display().to_string(),
-            _ => word.clone(),
-        };
-        call.args.iter().map(word).collect()
+        let Some(script) = &self.script else { return call.args.clone() };
+        let hook = &call.hook;
+        let is_script = |word: &String| hook.script() == Path::new("/").join(word);
+        let mut words = call.args.clone();
+        let first = words.iter().position(is_script);
+        for word in words.iter_mut().filter(|word| is_script(word)) {
+            *word = script.display().to_string();
+        }
+        if let Some((kept, at)) = hook.kept.as_ref().filter(|_| hook.has_starter()).zip(first) {
+            words.splice(at..at, kept.interpreter.iter().cloned());
+        }
+        words
     }
 }
 
@@ -82,7 +89,8 @@ fn choose(hook: &Hook, event: HookEvent) -> Result<HookProgram, String> {
     };
     // `None`: an earlier check still waits for the disk.
     let now = kept.look(script);
-    let may_run = || check(script).is_ok() && (!is_own || startable::check(script).is_ok());
+    let is_executed = is_own || hook.has_starter();
+    let may_run = || check(script).is_ok() && (!is_executed || startable::check(script).is_ok());
     match &now {
         Some(Now::Same) if event == HookEvent::Promote => {
             return check(script).map(|()| HookProgram::own(hook));

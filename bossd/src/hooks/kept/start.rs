@@ -44,6 +44,15 @@ pub(crate) fn become_copy(
     }
 }
 
+/// Returns the interpreter of a script and its argument, or nothing for another file.
+pub(super) fn interpreter(text: &[u8]) -> Vec<String> {
+    let Start::Script { interpreter, argument } = read(&text[..text.len().min(SEEN)]) else {
+        return Vec::new();
+    };
+    let words = [interpreter].into_iter().chain(argument);
+    words.map(|word| String::from_utf8_lossy(word).into_owned()).collect()
+}
+
 fn in_memory(text: &[u8]) -> io::Result<File> {
     let mut program = File::from(memfd_create("boss-hook", MFdFlags::MFD_CLOEXEC)?);
     program.write_all(text)?;

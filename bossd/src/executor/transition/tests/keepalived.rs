@@ -148,18 +148,24 @@ fn after_a_reload_a_demote_calls_what_its_promote_has_called_scripts_included() 
 
 #[test]
 fn scripts_that_were_removed_under_the_boss_are_told_its_end_even_after_a_crash() {
+    // An interpreter also reads a file that is not executable.
+    removed_scripts_are_told("/bin/sh -u", 0o644);
+    removed_scripts_are_told("/usr/bin/nice -n 1", 0o755);
+}
+
+/// `before` are the words before one of the scripts, which has this mode.
+fn removed_scripts_are_told(before: &str, mode: u32) {
     run(async {
         let mut bench = Bench::new();
         bench.hook(".notify.sh", GENERAL);
         bench.hook(".words.sh", WORDS);
         let [general, words] =
             [".notify.sh", ".words.sh"].map(|name| bench.path("hooks.d").join(name));
-        // An interpreter also reads a file that is not executable.
-        set_permissions(&words, Permissions::from_mode(0o644)).expect("ours");
-        bench.configure(
+        set_permissions(&words, Permissions::from_mode(mode)).expect("ours");
+        bench.configure(&format!(
             "[keepalived]\ninstance = \"VI_1\"\nnotify = \"@/hooks.d/.notify.sh\"\n\
-             notify-backup = \"/bin/sh -u @/hooks.d/.words.sh backup\"\n",
-        );
+             notify-backup = \"{before} @/hooks.d/.words.sh backup\"\n",
+        ));
         let mut queue = Queue::new(bench);
         queue.permit(3);
         assert!(matches!(queue.next().await, Some(Outcome::Promoted { success: true, .. })));
