@@ -62,6 +62,21 @@ fn user_signals_do_not_end_the_main_process() {
 }
 
 #[test]
+fn user_signals_do_not_end_a_clean_up_that_demotes() {
+    let mut bed = Bed::start(&crate::hooks_under_fire::jobs());
+    let boss = bed.boss();
+    // The signals go to the process that has started the hook.
+    let signals = "kill -USR1 $PPID; kill -USR2 $PPID\n";
+    let node = bed.node(boss.index);
+    let (mut clean_up, config) = (node.command(&harness::bossd()), node.config());
+    bed.host_dies(boss.index);
+    crate::hooks_under_fire::does(&bed, boss.index, "demote", signals);
+    let ended = clean_up.arg("--clean-up").arg("--config").arg(config).output().expect("it runs");
+    let said = String::from_utf8_lossy(&ended.stderr);
+    assert!(ended.status.success() && said.contains("demoted epoch"), "{}: {said}", ended.status);
+}
+
+#[test]
 fn a_pause_of_the_election_thread_is_measured_shown_and_told() {
     let mut bed = Bed::start(&three());
     let boss = bed.boss();
