@@ -1,7 +1,7 @@
 //! How the fence window is divided between the urgent hooks, the escalation and the reserve, and
 //! whether it is long enough for a node that must replace a frozen main process.
 
-use election::{Span, fence_reserve};
+use election::{Epoch, Executor, Marker, Moment, Order, Span, fence_reserve};
 
 use super::file::Table;
 use super::problems::{Location, Problems};
@@ -45,6 +45,23 @@ impl HooksConfig {
     /// number of processes on the host.
     pub fn budget_after_freeze(fence: Span, processes: u64) -> Span {
         fence.minus(Self::freeze_slack(fence)).minus(Self::stand_in(processes))
+    }
+
+    /// Returns how the time after a freeze is divided: what the clean-up gives the hooks, and what
+    /// is then left for the escalation before the next boss may act.
+    pub fn shares_after_freeze(&self, fence: Span, processes: u64) -> (Span, Span) {
+        // The clean-up cannot know when the lease has ended, so its rules give the answer.
+        let (now, marker) =
+            (Moment::default().plus(fence), Marker::Acting { epoch: Epoch(1), fence });
+        let mut clean_up =
+            Executor::start(now, marker, None, fence, self.escalation_budget(), self.timeout);
+        let given = std::iter::from_fn(|| clean_up.next_order()).find_map(|order| match order {
+            Order::Demote { limit, .. } => Some(limit.left_until_either(now)),
+            _ => None,
+        });
+        let left = Self::budget_after_freeze(fence, processes);
+        let hooks = given.unwrap_or(left).min(left);
+        (hooks, left.minus(hooks))
     }
 
     /// Checks that the fence window `fence` leaves the hooks some time after a freeze on a host with
@@ -179,6 +196,22 @@ mod tests {
         }
         let said = shortest.hooks.check_room(Span::from_millis(40)).expect_err("too short");
         assert!(said.contains("cannot be boss"), "{said}");
+    }
+
+    #[test]
+    fn an_escalation_shortens_the_time_of_the_hooks_after_a_freeze() {
+        let said = |timeout: &str| {
+            let more = "[hooks]\non-fence-failure = \"stop-units\"\nescalation-timeout";
+            let config = with_window(&format!("800ms\"\n{more} = \"{timeout}")).expect("valid");
+            let report = super::super::report::report(&config, Some(1_000));
+            let line = report.lines().find(|line| line.contains("main process frozen"));
+            line.and_then(|line| line.split_once("they get ")).expect("a line").1.to_owned()
+        };
+        assert_eq!(said("300ms"), "133 ms");
+        let short = "120 ms; if they fail, the next boss may act 459 ms after the start of the \
+                     escalation, which may take 550 ms: shorten escalation-timeout in [hooks], or \
+                     make [timing] fence-window longer";
+        assert_eq!(said("550ms"), short);
     }
 
     #[test]

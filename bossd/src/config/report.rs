@@ -193,9 +193,9 @@ impl ReportText {
     fn freeze(&mut self, config: &Config, processes: Option<u64>) {
         let fence = config.cluster.state.timing.fence;
         let (slack, count) = (HooksConfig::freeze_slack(fence), processes.unwrap_or_default());
-        let (start, left) =
-            (HooksConfig::stand_in(count), HooksConfig::budget_after_freeze(fence, count));
-        let text = match processes {
+        let start = HooksConfig::stand_in(count);
+        let (left, to_escalate) = config.hooks.shares_after_freeze(fence, count);
+        let mut text = match processes {
             Some(count) => format!(
                 "killed {slack} after its lease ends; with {count} processes on this server, its \
                  stand-in runs the demote hooks {start} later, and they get {left}"
@@ -205,6 +205,15 @@ impl ReportText {
                  {start} later, and they get at most {left}"
             ),
         };
+        let escalation = config.hooks.escalation_budget();
+        if to_escalate < escalation {
+            let _ = write!(
+                text,
+                "; if they fail, the next boss may act {to_escalate} after the start of the \
+                 escalation, which may take {escalation}: shorten escalation-timeout in [hooks], or \
+                 make [timing] fence-window longer"
+            );
+        }
         self.line("main process frozen", &text);
     }
 
