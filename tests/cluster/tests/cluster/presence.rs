@@ -3,6 +3,7 @@
 
 use control::history::History;
 use control::interface::Resign;
+use control::model::Level;
 use control::model::Presence::{self, Connected, Left, Lost};
 use harness::{Acting, Bed, until};
 
@@ -45,6 +46,26 @@ fn told(bed: &Bed, index: usize, wanted: &str) {
 
 fn others(boss: &Acting) -> [usize; 2] {
     [(boss.index + 1) % 3, (boss.index + 2) % 3]
+}
+
+#[test]
+fn all_members_report_a_connection_that_is_missing_between_two_followers() {
+    let mut bed = Bed::start(&three());
+    let boss = bed.boss();
+    let [one, other] = others(&boss);
+    let wanted =
+        format!("{}: it has no connection to {}", bed.node(one).name, bed.node(other).name);
+    for (is_cut, level) in [(true, Level::Degraded), (false, Level::Safe)] {
+        bed.set_cut(one, other, is_cut);
+        bed.set_cut(other, one, is_cut);
+        bed.until(&format!("all say {level:?}"), |seen| {
+            let postures = seen.iter().map(|seen| Some(&seen.status()?.posture));
+            let postures = postures.collect::<Option<Vec<_>>>()?;
+            let is_named = postures[boss.index].reasons.iter().any(|it| it.contains(&wanted));
+            (postures.iter().all(|it| it.level == level) && is_named == is_cut).then_some(())
+        });
+    }
+    bed.judge(Some(&boss));
 }
 
 #[test]

@@ -81,7 +81,7 @@ impl Background {
             timing: timing(snapshot),
             history: history(snapshot),
             posture: model::Posture { level: model::Level::Safe, reasons: Vec::new() },
-            alarms: self.alarms(snapshot, links),
+            alarms: self.alarms(now, snapshot, links),
             max_loop_gap_us: self.gaps.max_us(),
             p999_loop_gap_us: self.gaps.p999_us(),
             file_differs: self.file_differs(snapshot),
@@ -133,7 +133,7 @@ impl Background {
         snapshot: &Snapshot,
         links: &[LinkStatus],
     ) -> Health {
-        let alarms = self.alarms(snapshot, links).into_iter();
+        let alarms = self.alarms(now, snapshot, links).into_iter();
         let alarms = alarms.map(|alarm| (alarm.level, alarm.text));
         let alarms = alarms.chain(posture::of_this_node(status));
         let alarm = |(level, text)| HealthAlarm { is_unsafe: level == model::Level::Unsafe, text };
@@ -177,7 +177,7 @@ impl Background {
         count(self.hooks.files.iter().filter(runs).count())
     }
 
-    fn alarms(&self, snapshot: &Snapshot, links: &[LinkStatus]) -> Vec<model::Alarm> {
+    fn alarms(&self, now: Moment, snapshot: &Snapshot, links: &[LinkStatus]) -> Vec<model::Alarm> {
         use model::Level::{Degraded, Unsafe};
         let stuck = "the demote failed: the job may still be active there. If you end it by hand, say \
                      so there with `bossd --clean-up --by-hand`";
@@ -200,7 +200,11 @@ impl Background {
         let troubles = troubles.map(|(_, text)| (Degraded, Some(text.clone())));
         let told = known.into_iter().chain(troubles).chain(self.discovery_troubles());
         let told = told.filter_map(|(level, text)| Some((level, text?)));
-        let me = &snapshot.me;
+        let (me, members) = (&snapshot.me, &snapshot.state.members);
+        let leader = snapshot.leader.as_ref().filter(|it| *it != me && members.has_vote(me));
+        let voters = links.iter().filter(|link| members.has_vote(&NodeId::new(&link.peer)));
+        let gaps = voters.filter_map(|link| self.presences.gap(now, leader?, link));
+        let told = told.chain(gaps.map(|text| (Degraded, text)));
         let named = |(level, text)| model::Alarm { level, text: format!("{me}: {text}") };
         let mut alarms: Vec<_> = told.map(named).collect();
         for link in links {

@@ -11,6 +11,9 @@ use super::Picture;
 use crate::elector::peers::LinkStatus;
 use crate::elector::peers::presence::Absence;
 
+/// Two members notice the loss or the return of a third one within this time of each other.
+const SETTLED: Span = Span::from_millis(900);
+
 /// What is known apart from the connections.
 #[derive(Clone, Default)]
 pub(super) struct Presences {
@@ -55,6 +58,27 @@ impl Presences {
     fn is_absent_for(&self, leader: &NodeId, member: &NodeId) -> bool {
         let told = self.told.as_ref().filter(|told| told.is_current && told.leader == *leader);
         told.is_some_and(|told| told.absent.contains_key(member.as_str()))
+    }
+
+    /// Describes a connection to another voter that only one of this node and its leader has. The
+    /// other members cannot see that, so each would judge the cluster differently.
+    pub(super) fn gap(&self, now: Moment, leader: &NodeId, link: &LinkStatus) -> Option<String> {
+        let told = self.told.as_ref().filter(|told| told.is_current && told.leader == *leader)?;
+        let peer = &link.peer;
+        let is_settled = told.at.elapsed(now) >= SETTLED && link.since.elapsed(now) >= SETTLED;
+        if !is_settled || peer == leader.as_str() || self.left.contains(&NodeId::new(peer)) {
+            return None;
+        }
+        let what = match (link.connected, told.absent.contains_key(peer)) {
+            (false, false) => {
+                format!("it has no connection to {peer}, but the leader {leader} has")
+            }
+            (true, true) => {
+                format!("it has a connection to {peer}, but the leader {leader} has not")
+            }
+            _ => return None,
+        };
+        Some(format!("{what}: check the network and the firewalls between them"))
     }
 
     /// Handles the last message of a member that stops in order.
@@ -165,6 +189,21 @@ mod tests {
         assert_eq!(of(&presences, true), (Presence::Lost, None), "voters have connections");
         presences.lost(&alpha);
         assert_eq!(of(&presences, false), (Presence::Lost, None), "its report is outdated");
+    }
+
+    #[test]
+    fn a_connection_that_only_this_node_or_its_leader_has_is_reported_after_a_moment() {
+        let (alpha, then) = (NodeId::new("alpha"), Moment::default());
+        let gap = |absent: Vec<Absence>, connected: bool, after: Span| {
+            let mut presences = Presences::default();
+            presences.learn(then, alpha.clone(), absent);
+            presences.gap(then.plus(after), &alpha, &link(connected)).unwrap_or_default()
+        };
+        assert!(gap(Vec::new(), false, LATER).starts_with("it has no connection to beta, but"));
+        assert!(gap(absence(false), true, LATER).starts_with("it has a connection to beta, but"));
+        assert_eq!(gap(Vec::new(), false, Span::from_millis(100)), "");
+        assert_eq!(gap(Vec::new(), true, LATER), "");
+        assert_eq!(gap(absence(false), false, LATER), "");
     }
 
     #[test]
