@@ -42,6 +42,16 @@ pub fn file_of_instance(name: &str) -> Result<PathBuf, String> {
     Ok(if exists { earlier } else { PathBuf::from(format!("{FILES}@{name}/cluster.toml")) })
 }
 
+/// Returns the name of the instance that has this configuration, as [`file_of_instance`] finds it.
+pub fn instance_of(file: &Path) -> Option<&str> {
+    let rest = file.to_str()?.strip_prefix(FILES)?;
+    let name = match rest.strip_prefix('@') {
+        Some(rest) => rest.strip_suffix("/cluster.toml")?,
+        None => rest.strip_prefix('/')?.strip_suffix(".toml").filter(|name| *name != "cluster")?,
+    };
+    is_name(name).then_some(name)
+}
+
 fn is_name(name: &str) -> bool {
     !name.is_empty() && !name.contains(['/', '\0'])
 }
@@ -53,6 +63,19 @@ const RUN: &str = "/run/boss";
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_file_tells_the_instance() {
+        for (file, wanted) in [
+            ("/etc/boss@db/cluster.toml", Some("db")),
+            ("/etc/boss/db.toml", Some("db")),
+            ("/etc/boss/cluster.toml", None),
+            ("/etc/boss/db/cluster.toml", None),
+            ("/srv/boss@db/cluster.toml", None),
+        ] {
+            assert_eq!(instance_of(Path::new(file)), wanted, "{file}");
+        }
+    }
 
     #[test]
     fn only_the_directory_of_an_instance_changes_the_places() {

@@ -169,6 +169,7 @@ mod tests {
             if_lost: "",
             tasks: &tasks.tasks,
             now_s: 1_790_000_200,
+            instance: None,
         };
         change(&mut view);
         render(&view, format)

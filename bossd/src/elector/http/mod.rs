@@ -73,6 +73,8 @@ pub struct View<'s> {
     pub tasks: &'s [Task],
     /// The time in seconds since 1970.
     pub now_s: u64,
+    /// The name in `bossd@NAME.service`, which commands need.
+    pub instance: Option<&'s str>,
 }
 
 /// The port of `[http]`. The sandbox forbids to open one, so this comes before it.

@@ -73,7 +73,9 @@ impl Site {
         let status = &shown.status;
         let role = status.member(&status.node).and_then(|member| member.role.as_ref());
         let (epoch, tasks) = (self.role(), Arc::clone(&self.sources.tasks.borrow()));
+        let file = shown.picture.background.config().files.first();
         document(&View {
+            instance: file.and_then(|file| crate::config::instance_of(file)),
             status,
             history: shown.history(),
             if_lost: shown.if_lost(),

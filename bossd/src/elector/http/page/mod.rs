@@ -28,7 +28,7 @@ pub const SCRIPT: &str = include_str!("page.js");
 /// [`STYLE`] and [`SCRIPT`].
 #[must_use]
 pub fn render(view: &View<'_>) -> String {
-    let mut page = Html::default();
+    let mut page = Html::of(view.instance);
     head(&mut page, view);
     page.raw("<body>\n");
     header(&mut page, view);

@@ -59,6 +59,7 @@ impl Case {
             if_lost: self.if_lost,
             tasks: &[],
             now_s: self.now_s,
+            instance: None,
         });
         check(&page);
         page

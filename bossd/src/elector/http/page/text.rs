@@ -5,18 +5,26 @@ use std::fmt::{self, Display, Write};
 
 /// A piece of HTML that grows.
 #[derive(Default)]
-pub(super) struct Html(String);
+pub(super) struct Html {
+    text: String,
+    /// The instance of bossd that commands have to name.
+    instance: Option<String>,
+}
 
 impl Html {
+    pub(super) fn of(instance: Option<&str>) -> Self {
+        Self { text: String::new(), instance: instance.map(str::to_owned) }
+    }
+
     /// Adds markup.
     pub(super) fn raw(&mut self, markup: &'static str) -> &mut Self {
-        self.0.push_str(markup);
+        self.text.push_str(markup);
         self
     }
 
     /// Adds text, also in the value of an attribute.
     pub(super) fn text(&mut self, text: &str) -> &mut Self {
-        let _ = write!(self.0, "{}", escape(text));
+        let _ = write!(self.text, "{}", escape(text));
         self
     }
 
@@ -26,14 +34,24 @@ impl Html {
         while let Some((before, quoted)) = rest.split_once('`')
             && let Some((command, after)) = quoted.split_once('`')
         {
-            self.text(before).raw("<code>").text(command).raw("</code>");
+            let command = self.with_instance(command);
+            self.text(before).raw("<code>").text(&command).raw("</code>");
             rest = after;
         }
         self.text(rest)
     }
 
+    /// Returns the command for this cluster, if the server has several.
+    fn with_instance(&self, command: &str) -> String {
+        match (&self.instance, command.strip_prefix("bossctl ")) {
+            (Some(name), Some(rest)) => format!("bossctl -i {name} {rest}"),
+            (Some(name), None) if command.ends_with(" bossd") => format!("{command}@{name}"),
+            _ => command.to_owned(),
+        }
+    }
+
     pub(super) fn finish(self) -> String {
-        self.0
+        self.text
     }
 }
 
@@ -94,5 +112,14 @@ mod tests {
             html.prose(text);
             assert_eq!(html.finish(), shown);
         }
+    }
+
+    #[test]
+    fn commands_name_the_instance() {
+        let mut html = Html::of(Some("db"));
+        html.prose("`bossctl clear a`, `journalctl -u bossd`, `df`");
+        let wanted = "<code>bossctl -i db clear a</code>, <code>journalctl -u bossd@db</code>, \
+                      <code>df</code>";
+        assert_eq!(html.finish(), wanted);
     }
 }
