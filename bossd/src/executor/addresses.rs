@@ -2,6 +2,7 @@
 //! removes addresses that it has not set itself. This file only detects that: the `reassert` hooks
 //! restore missing addresses. Those of `[[address]]` are left out, because bossd restores them
 //! itself ([`super::network`]).
+#![deny(clippy::disallowed_methods)]
 
 use std::collections::BTreeSet;
 use std::fs;
@@ -178,6 +179,7 @@ impl ReignAddresses {
 
 impl HostAddresses {
     /// Returns `None` if the kernel does not answer.
+    #[allow(clippy::disallowed_methods, reason = "the caller is a thread")]
     fn read() -> Option<Self> {
         let mut host = Self::default();
         for entry in getifaddrs().ok()? {

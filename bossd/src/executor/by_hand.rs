@@ -1,6 +1,7 @@
 //! `bossd --clean-up --by-hand`: an operator declares that nothing of this node is active any more
 //! (X7). If a bossd is running, the declaration is a file in its run directory, which that bossd
 //! looks for while its demote keeps failing. Otherwise the marker is changed at once.
+#![deny(clippy::disallowed_methods)]
 
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
@@ -63,6 +64,7 @@ impl ByHand {
 }
 
 /// Takes the declaration, if it exists and applies, and returns its epoch.
+#[allow(clippy::disallowed_methods, reason = "the caller is a thread")]
 fn take(directory: &Path) -> Option<Epoch> {
     let path = directory.join(FILE);
     let owner = fs::symlink_metadata(&path).ok().filter(fs::Metadata::is_file)?.uid();
@@ -138,6 +140,7 @@ fn record(config: &Config, marker: &MarkerFile, epoch: Epoch) -> io::Result<bool
 }
 
 /// Tells the running bossd, which accepts it if its demote has failed.
+#[allow(clippy::disallowed_methods, reason = "this is another process")]
 fn tell(directory: &Path, marker: &MarkerFile, epoch: Epoch) -> io::Result<bool> {
     let path = directory.join(FILE);
     let new = path.with_extension("new");
@@ -157,6 +160,7 @@ fn tell(directory: &Path, marker: &MarkerFile, epoch: Epoch) -> io::Result<bool>
 }
 
 #[cfg(test)]
+#[allow(clippy::disallowed_methods, reason = "a test may wait")]
 mod tests {
     use super::*;
     use crate::executor::bench::Bench;

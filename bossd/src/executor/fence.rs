@@ -5,6 +5,7 @@
 //! If hooks run as units, the command does too, outside of bossd's sandbox, because switching off a
 //! power socket may need rights that bossd does not have. It is started with systemd-run(1), not
 //! with the hooks' runner, which handles one call at a time and cannot wait for minutes.
+#![deny(clippy::disallowed_methods)]
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -169,6 +170,7 @@ fn command(
 }
 
 #[cfg(test)]
+#[allow(clippy::disallowed_methods, reason = "a test may wait")]
 mod tests {
     use std::fs::{self, Permissions};
     use std::os::unix::fs::PermissionsExt;

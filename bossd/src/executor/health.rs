@@ -2,6 +2,7 @@
 //! ([`super::worker`]), and the network thread at interfaces ([`interfaces`]). This file combines
 //! their results into one report for the elector, and notices when it changes. Nothing is decided
 //! here: the election decides what a failure means.
+#![deny(clippy::disallowed_methods)]
 
 mod interfaces;
 

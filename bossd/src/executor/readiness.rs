@@ -2,6 +2,7 @@
 //! second after. So a repaired hook needs no restart. A member that never becomes boss needs
 //! no hooks. The disk is read on a thread: a hook may be a link to a disk that does not answer, and
 //! the permit's loop must not wait for that.
+#![deny(clippy::disallowed_methods)]
 
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
@@ -202,6 +203,7 @@ impl Readiness {
         (before.as_ref() != Some(&found)).then_some(found)
     }
 
+    #[allow(clippy::disallowed_methods, reason = "the check is on a thread")]
     fn seen(&mut self, now: Moment) -> Option<HookCheckResult> {
         if self.check.is_due(now) {
             let (question, survivors) = (HookCheckInput::of(&self.config), self.survivors.clone());
@@ -260,6 +262,7 @@ impl HookCheckInput {
 
     /// Reads the hooks. A missing directory counts as empty if the member needs no hooks. This
     /// waits for the disk.
+    #[allow(clippy::disallowed_methods, reason = "the caller is a thread")]
     pub(super) fn read(&self) -> Result<HookDirectory, String> {
         let mut directory = if self.needs_none && !self.directory.exists() {
             HookDirectory::default()
@@ -296,6 +299,7 @@ fn list(directory: &HookDirectory, keepalived: &KeepalivedConfig) -> Vec<HookFil
 }
 
 #[cfg(test)]
+#[allow(clippy::disallowed_methods, reason = "a test may wait")]
 mod tests {
     use super::super::bench::Bench;
     use super::*;

@@ -1,6 +1,7 @@
 //! Hands over before this host suspends. A lease does not outlive a suspend, and a boss that
 //! notices this only after it resumes has acted for a moment without a lease. logind is asked to
 //! delay the suspend, which it does for some seconds. Without logind there is no handover.
+#![deny(clippy::disallowed_methods)]
 
 use std::cell::RefCell;
 use std::os::fd::OwnedFd;

@@ -1,6 +1,7 @@
 //! Starts the elector, notices its end, and decides whether and when to start the next one
 //! (PROTOCOL.md 4): immediately, then after 100 ms, doubling to 5 s. Five ends within 60 s are too
 //! many.
+#![deny(clippy::disallowed_methods)]
 
 use std::collections::VecDeque;
 use std::io;
@@ -138,6 +139,7 @@ impl Restarts {
 
 /// Returns the user for the elector: the configured one, if this process can change to it, and if
 /// it exists and is not root. Otherwise returns the reason.
+#[allow(clippy::disallowed_methods, reason = "the permit's loop has not begun")]
 pub fn elector_user(name: &str) -> Result<User, String> {
     if !Uid::effective().is_root() {
         return Err("bossd does not run as root: the elector runs as the same user".to_owned());

@@ -1,5 +1,6 @@
 //! Keeps the tokens of new servers in the run directory, and issues their certificates. All of this
 //! waits for disks, so it runs on a thread, and the answer goes straight to the elector.
+#![deny(clippy::disallowed_methods)]
 
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
@@ -142,6 +143,7 @@ impl Store {
     }
 
     /// Returns the tokens that are still remembered. An unreadable file counts as an empty one.
+    #[allow(clippy::disallowed_methods, reason = "the caller is a thread")]
     fn tokens(&mut self) -> &[StoredToken] {
         let path = &self.path;
         let tokens = self.tokens.get_or_insert_with(|| match fs::read(path) {
@@ -218,6 +220,7 @@ fn open(directory: &Path, authorities: &[u8]) -> Result<Authority, String> {
     ))
 }
 
+#[allow(clippy::disallowed_methods, reason = "the caller is a thread")]
 fn write(path: &Path, tokens: &[StoredToken]) -> io::Result<()> {
     let temporary = path.with_extension("new");
     let mut options = OpenOptions::new();
@@ -227,4 +230,5 @@ fn write(path: &Path, tokens: &[StoredToken]) -> io::Result<()> {
 }
 
 #[cfg(test)]
+#[allow(clippy::disallowed_methods, reason = "a test may wait")]
 mod tests;
