@@ -134,3 +134,9 @@ fn a_declaration_by_hand_counts_only_for_the_epoch_whose_demote_has_failed() {
     executor.handle_let_go_by_hand(Epoch(7));
     assert!(executor.is_idle());
 }
+
+#[test]
+fn retries_after_the_fence_window_come_each_second_and_then_slower() {
+    let pauses = [1, 10, 11, 12, 15, 16, u32::MAX].map(work::pause_after);
+    assert_eq!(pauses, [1, 1, 2, 4, 32, 60, 60].map(Span::from_secs));
+}
