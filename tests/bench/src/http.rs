@@ -89,12 +89,12 @@ fn ask_all(server: SocketAddr, window: Duration) -> io::Result<()> {
 
 /// Returns the name of a figure in megabytes.
 pub fn memory(asked: bool) -> &'static str {
-    if asked { "asked, MB" } else { "nobody asks, MB" }
+    if asked { "asked, MB" } else { "no requests, MB" }
 }
 
 /// Returns the name of a figure in percent of a processor.
 pub fn cpu(asked: bool) -> &'static str {
-    if asked { "asked, CPU of the thread" } else { "nobody asks, CPU of the thread" }
+    if asked { "asked, CPU of the thread" } else { "no requests, CPU of the thread" }
 }
 
 const PORT: u16 = 26_772;

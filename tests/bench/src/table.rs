@@ -144,7 +144,7 @@ fn of_duties(part: &Part) -> String {
 fn of_http(part: &Part) -> String {
     let mut text =
         "## Cost of the HTTP server\n\nMegabytes (PSS) of the process that talks to the network, and \
-         percent of one processor for the HTTP thread, over one minute each: first nobody asks; then a \
+         percent of one processor for the HTTP thread, over one minute each: first no requests arrive; then a \
          load balancer asks four times a second and Prometheus every five seconds, and a page is open.\n\n"
             .to_owned();
     let columns = [false, true].map(|asked| [http::memory(asked), http::cpu(asked)]).concat();

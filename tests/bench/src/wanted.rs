@@ -119,7 +119,7 @@ fn http_costs(part: &Part) -> Vec<Verdict> {
     let added = memory(&with).zip(memory(LAN)).map(|(with, without)| with - without);
     let idle = part.median(&with, http::cpu(false));
     let memory = added.map(|mb| below("HTTP server: added memory".to_owned(), mb, 1.0, " MB"));
-    let what = "HTTP server: processor time while nobody asks".to_owned();
+    let what = "HTTP server: processor time without requests".to_owned();
     memory.into_iter().chain(idle.map(|percent| below(what, percent, 0.01, " %"))).collect()
 }
 
@@ -213,7 +213,7 @@ mod tests {
     }
 
     #[test]
-    fn the_http_server_may_add_a_megabyte_and_no_work_while_nobody_asks() {
+    fn the_http_server_may_add_a_megabyte_and_no_work_without_requests() {
         let mut part = Part::default();
         assert!(http_costs(&part).is_empty(), "it was not measured");
         part.add(LAN, http::memory(true), 4.0);
