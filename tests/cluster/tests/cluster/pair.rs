@@ -143,7 +143,9 @@ fn a_store_that_is_away_matters_only_if_a_server_is_lost_too() {
 #[test]
 fn a_store_is_left_alone_while_both_servers_are_there() {
     let (store, mut bed, boss) = start();
-    // The follower looks for the first life of the record every 30 seconds.
+    // The follower looks for the first life of the record every 30 seconds, which is too long for one
+    // wait.
+    renewals(&mut bed, &boss, 50);
     all_say(&mut bed, "three votes", |status| status.quorum.connected == 3);
     // On a busy machine, two heartbeats can be late. The boss then needs the store for some seconds.
     until("50 renewals without a request", || {

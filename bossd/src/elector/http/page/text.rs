@@ -43,9 +43,11 @@ impl Html {
 
     /// Returns the command for this cluster, if the server has several.
     fn with_instance(&self, command: &str) -> String {
-        match (&self.instance, command.strip_prefix("bossctl ")) {
-            (Some(name), Some(rest)) => format!("bossctl -i {name} {rest}"),
-            (Some(name), None) if command.ends_with(" bossd") => format!("{command}@{name}"),
+        match (&self.instance, command.split_once(' ')) {
+            (Some(name), Some((program @ "bossctl", rest))) => {
+                format!("{program} -i {name} {rest}")
+            }
+            (Some(name), _) if command.ends_with(" bossd") => format!("{command}@{name}"),
             _ => command.to_owned(),
         }
     }
