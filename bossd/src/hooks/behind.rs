@@ -42,6 +42,19 @@ pub(super) fn read_by(program: &Path, arguments: &[String]) -> Option<PathBuf> {
     read_by(program, arguments)
 }
 
+/// Returns whether a program such as nice(1) executes the file that [`behind`] finds. In `timeout 5
+/// cat /etc/x`, that file is only an argument.
+pub(super) fn is_executed(program: &Path, arguments: &[String]) -> bool {
+    let Some(file) = behind(program, arguments) else { return false };
+    let is_of_starter = |word: &String| {
+        word.starts_with(|first: char| first == '-' || first.is_ascii_digit())
+            || word.contains('=')
+            || STARTERS.contains(&name_of(word))
+    };
+    let mut before = arguments.iter().take_while(|word| Path::new(word) != file);
+    read_by(program, arguments).is_none() && before.all(is_of_starter)
+}
+
 /// Returns the program that a program such as env(1) or nice(1) starts, with its arguments.
 fn started_by<'a>(program: &Path, arguments: &'a [String]) -> Option<(&'a Path, &'a [String])> {
     if !STARTERS.contains(&name_of(program.to_str()?)) {
@@ -78,6 +91,20 @@ const CHANGE_USER: &[&str] = &["sudo", "su", "runuser", "setpriv"];
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_file_is_executed_only_if_no_other_program_stands_before_it() {
+        for (line, wanted) in [
+            ("/usr/bin/nice -n 5 /ka/x.sh up", true),
+            ("/usr/bin/env A=b timeout 5s /ka/x.sh", true),
+            ("/usr/bin/timeout 5 cat /etc/x", false),
+            ("/usr/bin/nice /bin/sh /ka/x.sh", false),
+            ("/ka/x.sh /etc/x", false),
+        ] {
+            let words: Vec<_> = line.split(' ').map(str::to_owned).collect();
+            assert_eq!(is_executed(Path::new(&words[0]), &words[1..]), wanted, "{line}");
+        }
+    }
 
     #[test]
     fn the_script_behind_an_interpreter_is_found() {

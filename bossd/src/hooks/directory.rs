@@ -70,7 +70,7 @@ impl Hook {
     /// Returns whether a program such as nice(1) executes the script, and no interpreter reads it.
     pub(crate) fn has_starter(&self) -> bool {
         let HookKind::Script { arguments, behind: Some(_) } = &self.kind else { return false };
-        super::behind::read_by(&self.path, arguments).is_none()
+        super::behind::is_executed(&self.path, arguments)
     }
 }
 

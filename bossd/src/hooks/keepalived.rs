@@ -10,7 +10,7 @@ use std::path::Path;
 use control::hooks::HookFile;
 
 use super::access;
-use super::behind::{behind, read_by};
+use super::behind::{behind, is_executed, read_by};
 use super::directory::{Hook, HookKind, RefusedHook};
 use super::plan::HookState;
 use super::run_as;
@@ -93,7 +93,9 @@ fn other_user(script: &Script) -> Option<&Account> {
 /// among them: an update may have replaced them together with their libraries.
 pub(crate) fn to_keep(config: &KeepalivedConfig) -> Vec<Hook> {
     let is_script = |hook: &Hook| match &hook.kind {
-        HookKind::Script { behind: Some(_), .. } if !hook.has_starter() => true,
+        HookKind::Script { arguments, behind: Some(_) } if !hook.has_starter() => {
+            read_by(&hook.path, arguments).is_some()
+        }
         HookKind::Pipe { .. } => false,
         _ => startable::is_script(hook.script()),
     };
@@ -166,7 +168,7 @@ fn judge(script: &Script) -> Result<(), Distrust> {
     }
     judge_program(path)?;
     match behind(path, &script.arguments) {
-        Some(behind) if read_by(path, &script.arguments).is_none() => judge_program(&behind),
+        Some(behind) if is_executed(path, &script.arguments) => judge_program(&behind),
         Some(behind) => trust::check(&behind),
         None => Ok(()),
     }
