@@ -13,7 +13,7 @@ impl Driver {
             return;
         }
         let has_changed = self.pictured.replace(now).is_none();
-        self.background.set_store(self.store.report(now));
+        self.background.store = self.store.report(now);
         let snapshot = self.node.snapshot(now);
         let picture = self.background.paint(now, snapshot, self.peers.links());
         self.pictures.send_replace(Arc::new(picture));

@@ -58,10 +58,6 @@ pub struct Patience(pub AtomicU64);
 impl Patience {
     /// For a client that listens to events.
     const ENDLESS: u64 = u64::MAX;
-
-    fn begin(&self) {
-        self.0.store(clock::now().boot, Relaxed);
-    }
 }
 
 impl Default for Patience {
@@ -84,7 +80,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> Client<S> {
     pub async fn serve(mut self, site: &Site, patience: &Patience) -> Result<(), EarlyEnd> {
         let mut heads = Heads::default();
         for number in 1..=MOST_REQUESTS {
-            patience.begin();
+            patience.0.store(clock::now().boot, Relaxed);
             // Other clients get their turn between two requests of this one. Besides, tokio then does
             // not interrupt the response below.
             yield_now().await;

@@ -25,7 +25,7 @@ const LONG: Span = Span::from_secs(60);
 #[derive(Default)]
 pub(crate) struct Authorities {
     /// What the authority of this server offers.
-    own: Option<Offer>,
+    pub(super) own: Option<Offer>,
     /// What the other members last reported about their certificates.
     reports: BTreeMap<String, CertificateDetails>,
     /// The members whose requests the executor handles. Each can have one.
@@ -37,10 +37,6 @@ pub(crate) struct Authorities {
 }
 
 impl Authorities {
-    pub(crate) fn set_own(&mut self, offer: Option<Offer>) {
-        self.own = offer;
-    }
-
     /// Returns what this node reports about its certificate.
     pub(super) fn report(&self, own: &CertFacts, renews: bool) -> CertificateDetails {
         let (issuer, trusts) = (own.issuer, own.trusts.clone());
@@ -127,7 +123,8 @@ impl Driver {
         let renews = details.as_ref().is_some_and(|details| details.renews);
         self.background.set_certificate_end(peer, not_after_s, renews);
         if self.authorities.set(peer, details) {
-            self.renew_soon();
+            // The member can sign certificates, or asks for a renewal.
+            self.renewal.hurry(clock::now());
         }
         self.report_renewal();
     }
@@ -242,11 +239,11 @@ mod tests {
         assert!(!authorities.set("alpha", Some(offering(steady))), "it is known");
         assert!(!authorities.set("delta", Some(details(id(), &[]))), "it cannot sign");
         assert_eq!(authorities.signer("beta", 7), Some("alpha"));
-        authorities.set_own(Some(steady));
+        authorities.own = Some(steady);
         let asked: Vec<_> = (0..3).map(|failures| authorities.signer("beta", failures)).collect();
         assert_eq!(asked, [Some("alpha"), Some("beta"), Some("alpha")]);
         // The copy of alpha is outdated.
-        authorities.set_own(Some(Offer { stage: Stage::Reissue, ..steady }));
+        authorities.own = Some(Offer { stage: Stage::Reissue, ..steady });
         let asked: Vec<_> = (0..2).map(|failures| authorities.signer("beta", failures)).collect();
         assert_eq!(asked, [Some("beta"); 2]);
         authorities.lost("alpha");

@@ -79,7 +79,7 @@ impl Driver {
     }
 
     fn tell_presence(&mut self, now: Moment, status: &Status) {
-        self.background.see_roles(now, status);
+        self.background.short_roles.see(now, &status.roles);
         if status.this.standing == Standing::Leader {
             self.record_presence(status);
             self.report_presence(now, status);

@@ -69,7 +69,7 @@ impl RenewalKeeper {
 
     /// Checks the certificate soon, unless an attempt has failed. During a step, the check follows
     /// after its success.
-    fn hurry(&mut self, now: Moment) {
+    pub(super) fn hurry(&mut self, now: Moment) {
         self.is_hurried = self.step != RenewalStage::Waiting;
         if self.failures == 0 {
             self.check_soon(now);
@@ -195,7 +195,7 @@ impl Driver {
             RenewalNews::Installed(Err(why)) => self.renewal_failed(now, &why),
             RenewalNews::Installed(Ok(())) => self.renewal_succeeded(now),
             RenewalNews::Offer(offer) => {
-                self.authorities.set_own(offer);
+                self.authorities.own = offer;
                 self.peers.set_signs(offer.is_some());
                 self.renewal.hurry(now);
                 self.report_renewal();
@@ -252,11 +252,6 @@ impl Driver {
             );
         }
         self.report_renewal();
-    }
-
-    /// A member that can sign certificates has connected, or asks for a renewal.
-    pub(crate) fn renew_soon(&mut self) {
-        self.renewal.hurry(clock::now());
     }
 
     /// Updates whether the certificate renews itself, for status and for the other members.

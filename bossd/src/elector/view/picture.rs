@@ -155,9 +155,9 @@ pub struct Background {
     said: Arc<Vec<Said>>,
     pub(in crate::elector) observers: Observers,
     addresses: VirtualAddresses,
-    short_roles: ShortRoles,
+    pub(in crate::elector) short_roles: ShortRoles,
     /// What this node knows of the member that is a store; `None` if it does not ask it.
-    store: Option<StoreFacts>,
+    pub(in crate::elector) store: Option<StoreFacts>,
 }
 
 impl Background {
@@ -343,19 +343,9 @@ impl Background {
         self.chronicle.learn(clock::now(), clock::wall_s(), sights);
     }
 
-    /// Learns which roles have too few members, from the latest status.
-    pub fn see_roles(&mut self, now: Moment, status: &Status) {
-        self.short_roles.see(now, &status.roles);
-    }
-
     /// Sets what the executor knows about the virtual addresses.
     pub fn set_addresses(&mut self, all: Vec<model::VirtualAddress>) {
         self.addresses.set(clock::now(), all);
-    }
-
-    /// Sets what this node knows of the record in the store, before a picture is painted.
-    pub fn set_store(&mut self, facts: Option<StoreFacts>) {
-        self.store = facts;
     }
 
     /// Returns the picture for the time before the loop starts.

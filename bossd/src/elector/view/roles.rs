@@ -63,10 +63,10 @@ pub(super) fn waits_for(status: &Status) -> String {
 
 /// Roles that have too few members, and since when.
 #[derive(Debug, Clone, Default)]
-pub(super) struct ShortRoles(BTreeMap<String, Moment>);
+pub(in crate::elector) struct ShortRoles(BTreeMap<String, Moment>);
 
 impl ShortRoles {
-    pub(super) fn see(&mut self, now: Moment, roles: &[Role]) {
+    pub(in crate::elector) fn see(&mut self, now: Moment, roles: &[Role]) {
         let short = |role: &&Role| role.has < role.wanted;
         self.0.retain(|name, _| roles.iter().filter(short).any(|role| role.name == *name));
         for role in roles.iter().filter(short) {

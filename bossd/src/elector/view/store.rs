@@ -110,7 +110,7 @@ mod tests {
         let alpha = snapshot.peers[0].clone();
         snapshot.peers.push(PeerView { node: gamma, connected: is_linked, ..alpha });
         let mut background = background(Ok(()));
-        background.set_store(facts);
+        background.store = facts;
         let picture = background.paint(Moment::default(), snapshot, Vec::new());
         picture.status().clone()
     }

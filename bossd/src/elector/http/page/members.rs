@@ -140,7 +140,9 @@ fn state(view: &View<'_>, member: &Member) -> (&'static str, &'static str) {
     }
     match (member.presence, member.kind) {
         (Some(Presence::Left), _) if !member.connected => ("away", "stopped"),
-        _ if !member.connected && is_unknown(member) => ("away", "never seen"),
+        _ if !member.connected && member.incarnation.is_none() && member.last_seen_ms.is_none() => {
+            ("away", "never seen")
+        }
         _ if !member.connected => ("lost", "lost"),
         (_, Kind::Voter) if is_hindered(member) => ("ill", "not ready"),
         (_, Kind::Voter) => ("well", "ready"),
@@ -148,11 +150,6 @@ fn state(view: &View<'_>, member: &Member) -> (&'static str, &'static str) {
         (_, Kind::Witness) => ("well", "witness"),
         (_, Kind::Observer) => ("well", "observer"),
     }
-}
-
-/// Returns whether no member has ever seen this one.
-fn is_unknown(member: &Member) -> bool {
-    member.incarnation.is_none() && member.last_seen_ms.is_none()
 }
 
 /// Returns whether something on this voter keeps it from taking over.
