@@ -19,7 +19,7 @@ use self::program::DirectProgramStore;
 use crate::account::Account;
 use crate::args::StoreChecking;
 use crate::config::{self, Config, Source, Sources};
-use crate::elector::view::store::lease_for;
+use crate::elector::view::store_status::lease_for;
 use crate::executor::store_files;
 use crate::names::{Found, Question};
 use crate::state::own_address::with_own_address;

@@ -7,9 +7,9 @@ mod alarm;
 mod apply_reload;
 mod effects;
 mod executor;
-mod messages;
 mod paint;
-mod store;
+mod peer_frames;
+mod store_updates;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -45,7 +45,7 @@ use crate::config::Attach;
 use crate::state::directory::{Storage, StorageEvent};
 use crate::tls::TlsMaterial;
 use apply_reload::{CheckedFiles, Reloading};
-use messages::{BETWEEN_IGNORED, IGNORED_LINES};
+use peer_frames::{BETWEEN_IGNORED, IGNORED_LINES};
 
 use crate::clock::{self, AlarmTimer};
 use crate::ipc::marker::OpenMarker;

@@ -2,7 +2,7 @@
 //! the leader adds it, and its token ends. `peers::join` talks to the new server, and [`tokens`] to
 //! the executor. If a step fails, the token stays valid, and the server can ask again.
 
-pub(super) mod check;
+pub(super) mod admission;
 pub mod tokens;
 
 use std::sync::Arc;
@@ -19,7 +19,7 @@ use super::view::picture::Picture;
 use crate::clock;
 use crate::config;
 use crate::ipc::tokens::{TokenKey, TokenOrder, TokenResult};
-use check::check;
+use admission::check;
 use tokens::Tokens;
 
 /// What a request needs from the other parts of the elector.

@@ -4,14 +4,14 @@
 //! the permit.
 #![deny(clippy::disallowed_methods)]
 
+mod drive_role;
 mod elector;
 mod elector_watch;
 mod messages;
 mod network;
 mod offer_reload;
 mod orders;
-mod renewal;
-mod role;
+mod renewal_orders;
 mod stop;
 mod tell;
 mod wakeup;
@@ -32,7 +32,7 @@ use orders::Recording;
 use stop::Stopping;
 use wakeup::Wakeup;
 
-use super::addresses::Addresses;
+use super::address_watch::Addresses;
 use super::authority::AuthorityWatch;
 use super::by_hand::ByHand;
 use super::environment::Environment;

@@ -1,7 +1,7 @@
 //! The executor: the main process, which acts on the machine while it holds a permit. It reads the
 //! files that need privileges, starts the elector and runs the hooks. It has no IP socket.
 
-mod addresses;
+mod address_watch;
 mod authority;
 #[cfg(test)]
 mod bench;

@@ -9,7 +9,7 @@ use nix::ifaddrs::getifaddrs;
 use rustls_pki_types::UnixTime;
 use tracing::{error, info};
 
-use super::addresses::ip_of;
+use super::address_watch::ip_of;
 use super::periodic_check::PeriodicCheck;
 use super::runner::choice::{self, Circumstances};
 use super::tls_files;

@@ -13,7 +13,7 @@ mod disks;
 mod fault;
 mod keepalived_state;
 mod lines;
-mod members;
+mod members_hooks;
 mod message;
 mod notify;
 pub mod outcome;
@@ -45,7 +45,7 @@ use crate::ipc::{HookFacts, transition_id};
 use disks::{Disks, Forgetting, Preparing};
 use fault::FaultHooks;
 use keepalived_state::KeepalivedState;
-use members::{MembersCall, MembersHooks};
+use members_hooks::{MembersCall, MembersHooks};
 use message::MessageHooks;
 use tasks::TaskOrders;
 

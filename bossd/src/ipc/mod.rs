@@ -2,21 +2,21 @@
 //! process (X2). The end of the channel means that the other process has ended.
 
 mod channel;
-mod health;
+mod health_report;
 pub mod marker;
 pub mod members;
 mod permit;
-mod renewal;
-mod role;
+mod renewal_messages;
+mod role_order;
 pub mod store;
 pub mod tokens;
 
 pub use channel::{Receiver, Sender, channel, read, to_frame};
-pub use health::{HealthDoc, HealthReport};
+pub use health_report::{HealthDoc, HealthReport};
 pub use members::ListedMember;
 pub use permit::{MomentDoc, PermitDoc, ReportDoc};
-pub use renewal::{RenewalNews, RenewalOrder};
-pub use role::RoleOrder;
+pub use renewal_messages::{RenewalNews, RenewalOrder};
+pub use role_order::RoleOrder;
 
 use control::hooks::{HookFile, RunnerInUse};
 use control::interface::Done;

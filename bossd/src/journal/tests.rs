@@ -156,7 +156,7 @@ const WITHOUT_KIND: &[(&str, &str, &str)] = &[
         "the command still runs and has confirmed nothing; FENCE_FAILED follows if it does",
     ),
     (
-        "elector/driver/messages.rs",
+        "elector/driver/peer_frames.rs",
         "a message from {peer} is ignored: {error} ({missed} more before it)",
         "a later release talks to this one, which is normal during an upgrade",
     ),

@@ -4,10 +4,10 @@
 //! guessed.
 
 pub mod authorities;
-mod check;
 mod error;
 mod place;
 mod replaced;
+mod safeguards;
 mod settings_file;
 mod storage;
 
@@ -23,11 +23,11 @@ use nix::fcntl::{Flock, FlockArg};
 use super::state_file::{self, MAX_FILE, StateFileError, Stored};
 use crate::clock;
 use crate::journal;
-use check::{check_generation, check_permissions};
 pub use error::StateDirError;
 use error::io_error;
 pub use place::StatePlace;
 use replaced::new_incarnation;
+use safeguards::{check_generation, check_permissions};
 use settings_file::SettingsFile;
 pub use storage::{Storage, StorageEvent};
 

@@ -7,7 +7,7 @@ use control::comparison::{Comparison, Difference};
 use control::interface::{Apply, Refusal, RefusalKind};
 use election::{MemberChanges, Settings, Snapshot, Span, Standing};
 
-use super::members::steps;
+use super::member_steps::steps;
 use crate::config::{self, ClusterConfig, Source, Sources, canonical_of};
 use crate::elector::orders::{ClusterCommand, MemberOrder};
 use crate::elector::view::picture::Picture;

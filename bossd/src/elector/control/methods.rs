@@ -20,7 +20,7 @@ use serde::de::DeserializeOwned;
 use serde_json::{Map, Value};
 
 use super::permissions::Rights;
-use super::{members, tasks};
+use super::{member_steps, task_changes};
 use crate::elector::orders::ClusterCommand;
 use crate::hooks::plan::HookEvent;
 
@@ -119,7 +119,7 @@ impl Asked {
             Self::Preview(command) => Some(format!("preview of {command}")),
             Self::CreateToken(asked) => Some(format!("token for {}", asked.node)),
             Self::RevokeToken(node) => Some(format!("end of the token for {node}")),
-            Self::ChangeTask(asked) => Some(tasks::describe(asked)),
+            Self::ChangeTask(asked) => Some(task_changes::describe(asked)),
             Self::Message(_) => Some("a message".to_owned()),
             Self::Fixed(_)
             | Self::Status
@@ -221,7 +221,7 @@ pub fn understand(call: Call, me: &str) -> Result<Asked, Fault> {
             let asked: ChangeMember = parameters(call.parameters)?;
             check("node", Some(&asked.node), MAX_NAME)?;
             check("address", asked.address.as_deref(), MAX_ADDRESS)?;
-            Ok(Asked::Change(ClusterCommand::Member(members::order(asked)?)))
+            Ok(Asked::Change(ClusterCommand::Member(member_steps::order(asked)?)))
         }
         FORCE_NEW_CLUSTER => {
             let asked: ForceNewCluster = parameters(call.parameters)?;
@@ -248,7 +248,7 @@ pub fn understand(call: Call, me: &str) -> Result<Asked, Fault> {
         CHANGE_TASK => {
             let asked: ChangeTask = parameters(call.parameters)?;
             check("task", Some(&asked.task), MAX_NAME)?;
-            tasks::check(&asked)?;
+            task_changes::check(&asked)?;
             Ok(Asked::ChangeTask(asked))
         }
         SAY => {

@@ -4,11 +4,11 @@
 //! and [`permissions`] decides which callers may send them.
 
 pub mod apply;
-mod members;
+mod member_steps;
 pub mod methods;
 pub mod permissions;
 mod server;
-mod tasks;
+mod task_changes;
 #[cfg(test)]
 mod tests;
 

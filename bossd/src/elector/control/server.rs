@@ -1,12 +1,12 @@
 //! The server of the control socket, on its own thread. It accepts connections and answers the
 //! calls of each in order. The number of connections, the size of calls and all waiting times are
 //! limited. Queries are answered in [`answers`], requests to the election thread are made in
-//! [`hand_over`], and those about tokens and tasks in [`tokens`] and [`tasks`].
+//! [`hand_over`], and those about tokens and tasks in [`token_requests`] and [`task_requests`].
 
 mod answers;
 mod hand_over;
-mod tasks;
-mod tokens;
+mod task_requests;
+mod token_requests;
 
 use std::io;
 use std::os::unix::net::UnixListener;

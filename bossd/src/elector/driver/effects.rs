@@ -4,7 +4,7 @@ use election::{Effect, Message, NodeId, Ready};
 use tracing::{error, info};
 
 use super::Driver;
-use super::messages::confirmed_off;
+use super::peer_frames::confirmed_off;
 use crate::elector::peers::wire;
 use crate::ipc::ToExecutor;
 use crate::{journal, sysexits};

@@ -6,7 +6,7 @@ mod text;
 use control::model::{CheckState, Level, Member, Status};
 
 use super::View;
-use crate::elector::view::store::of as store_of;
+use crate::elector::view::store_status::of as store_of;
 use text::MetricKind::{Counter, Gauge, Summary};
 use text::Text;
 

@@ -7,7 +7,6 @@ mod certificates;
 mod discovery;
 mod expiry;
 pub(super) mod fence;
-pub(super) mod health;
 pub(super) mod known_boss;
 pub mod lost_state;
 mod member_changes;
@@ -18,6 +17,7 @@ pub(super) mod renewal;
 pub(super) mod roster;
 mod settings;
 pub(super) mod sleep;
+pub(super) mod tell_health;
 
 use std::sync::Arc;
 

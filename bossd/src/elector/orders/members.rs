@@ -1,7 +1,7 @@
 //! An operator's changes of members: their form on the wire, their checks and their answers. They
 //! wait until every voter knows how members change (PROTOCOL.md 6).
 
-mod store;
+mod store_conflicts;
 
 use std::fmt;
 
@@ -218,7 +218,7 @@ pub(super) fn conflict(
         return None;
     }
     let of_store = match command {
-        Command::Member(change) => store::conflict(change, &snapshot.state),
+        Command::Member(change) => store_conflicts::conflict(change, &snapshot.state),
         _ => None,
     };
     of_store.or_else(|| not_yet(snapshot, features))

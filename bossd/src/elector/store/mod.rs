@@ -18,7 +18,7 @@ pub(in crate::elector) use self::thread::{Helpers, StoreNews};
 
 use self::seat::Seat;
 use self::thread::{StoreAccess, StoreThread, StoreWork, ToStore};
-use super::view::store::StoreFacts;
+use super::view::store_status::StoreFacts;
 use crate::clock;
 use crate::config::{self, Attach, Config};
 use crate::ipc::store::StoreFiles;

@@ -3,7 +3,7 @@
 use election::{Moment, NodeId, Span};
 use tracing::{error, info, warn};
 
-use crate::elector::view::store::StoreFacts;
+use crate::elector::view::store_status::StoreFacts;
 use crate::journal;
 
 /// A failed request is repeated several times within this time.

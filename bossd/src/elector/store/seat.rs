@@ -6,7 +6,7 @@ use super::fitness::Fitness;
 use super::report::LoggedState;
 use super::thread::StoreResult;
 use crate::clock;
-use crate::elector::view::store::StoreFacts;
+use crate::elector::view::store_status::StoreFacts;
 
 pub(super) struct Seat {
     pub(super) number: u64,

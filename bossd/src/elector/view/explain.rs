@@ -2,11 +2,11 @@
 //! election thread, and each names its rule in PROTOCOL.md. About another node, this one knows only
 //! what the cluster state and the connections tell.
 
-mod health;
+mod check_effects;
 mod preference;
 mod prospect;
-mod role;
-mod store;
+mod role_reasons;
+mod store_grounds;
 mod waits;
 
 use control::explanation::{About, Explanation, Ground};
@@ -133,7 +133,7 @@ impl ExplainedNode<'_> {
         grounds.push(ground(About::Quorum, "L1", Some(holds), text));
         grounds.push(self.leader());
         grounds.extend(self.promise());
-        grounds.extend(store::grounds(self));
+        grounds.extend(store_grounds::grounds(self));
         grounds.extend(waits::grounds(self));
         grounds.extend(self.preference());
         grounds

@@ -12,6 +12,6 @@ pub mod picture;
 pub mod posture;
 pub mod reports;
 mod roles;
-pub mod store;
+pub mod store_status;
 mod versions;
 mod votes;

@@ -5,7 +5,7 @@
 mod candidates;
 mod certificates;
 mod healths;
-mod members;
+mod member_news;
 mod observers;
 mod painting;
 mod presences;
@@ -25,7 +25,7 @@ use tracing::warn;
 use super::chronicle::{Chronicle, Sight};
 use super::member_log::MemberLog;
 use super::roles::ShortRoles;
-use super::store::StoreFacts;
+use super::store_status::StoreFacts;
 use crate::elector::loop_gap::LoopGaps;
 use crate::elector::observers::Observers;
 use crate::elector::peers::LinkStatus;

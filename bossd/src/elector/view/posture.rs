@@ -7,7 +7,7 @@ mod certificate;
 mod checks;
 mod cluster;
 mod roles;
-mod store;
+mod store_findings;
 mod this_node;
 
 use std::collections::BTreeSet;
@@ -82,7 +82,7 @@ pub fn judge(status: &Status) -> Posture {
         cluster::quorum(status, &mut found);
         cluster::boss(status, &mut found);
         found.extend(alarms);
-        store::in_use(status, &mut found);
+        store_findings::in_use(status, &mut found);
         cluster::successors(status, &mut found);
         checks::failing(status, &mut found);
         for member in &status.members {

@@ -12,7 +12,7 @@ use super::Daemon;
 use super::elector_watch::{Hangs, SILENCE};
 use super::stop::Stopping;
 use crate::clock;
-use crate::executor::addresses::{AddressChange, NodeStage};
+use crate::executor::address_watch::{AddressChange, NodeStage};
 use crate::executor::followers::UnitProblems;
 use crate::executor::next_start::NextStartProblem;
 use crate::executor::settings_copy::CopyProblem;

@@ -66,9 +66,9 @@ pub(super) type Read = Result<Box<NewFiles>, Vec<String>>;
 
 impl Reloads {
     /// Requests a reload: by a signal, or for a client that waits for an answer.
-    pub(super) fn ask(&mut self, who: Option<u64>) {
+    pub(super) fn ask(&mut self, client: Option<u64>) {
         self.wanted = Some(Wanted::Everything);
-        self.asks.extend(who);
+        self.asks.extend(client);
         let surplus = self.asks.len().saturating_sub(ASKS);
         self.asks.drain(..surplus);
     }

@@ -13,10 +13,10 @@ use election::Span;
 
 use super::gate;
 use super::groups::HookGroups;
+use super::hook_program::HookProgram;
 use super::output::{LastLines, Output, Pipes};
 use super::own_gate::{OwnGate, OwnGates};
 use super::processes::HookProcesses;
-use super::program::HookProgram;
 use super::tree::{Bystanders, Spared};
 use crate::executor::transition::outcome::{Cut, HookOutcome};
 use crate::hooks::plan::{Call, HookEvent};

@@ -27,7 +27,7 @@ use nix::unistd::execve;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncRead, AsyncReadExt};
 
-use super::program::HookProgram;
+use super::hook_program::HookProgram;
 use crate::hooks::kept::start;
 use crate::hooks::plan::Call;
 use crate::hooks::startable;

@@ -1,6 +1,7 @@
-//! Carries out one call of a hook. [`program`] finds the file, [`direct`] starts it as a child of
-//! this process and [`systemd`] as a unit, both behind a [`gate`]. [`choice`] chooses between the
-//! two. The order of calls, their deadlines and the handling of outcomes are in `sequence`.
+//! Carries out one call of a hook. [`hook_program`] finds the file, [`direct`] starts it as a
+//! child of this process and [`systemd`] as a unit, both behind a [`gate`]. [`choice`] chooses
+//! between the two. The order of calls, their deadlines and the handling of outcomes are in
+//! `sequence`.
 //! [`processes`] looks after what hooks leave running. [`run_as`] is the program of hooks that
 //! another user runs.
 #![deny(clippy::disallowed_methods)]
@@ -12,10 +13,10 @@ pub mod direct;
 mod forget;
 pub mod gate;
 pub mod groups;
+mod hook_program;
 mod output;
 mod own_gate;
 mod processes;
-mod program;
 pub mod run_as;
 pub mod survivors;
 pub mod systemd;
@@ -121,7 +122,7 @@ impl Runner {
         let found = tokio::select! {
             biased;
             cut = cut.as_mut() => Err(HookOutcome::Killed(cut)),
-            found = program::find(call) => found.map_err(HookOutcome::NotStarted),
+            found = hook_program::find(call) => found.map_err(HookOutcome::NotStarted),
         };
         let last_lines = LastLines::default();
         let (outcome, left) = match (found, self) {

@@ -12,7 +12,7 @@ use tokio::task::{JoinHandle, spawn_blocking};
 
 use super::gate;
 use super::groups::{Group, HookGroups};
-use super::program::HookProgram;
+use super::hook_program::HookProgram;
 use super::tree::{Spared, SparedGuard};
 use crate::hooks::plan::{Call, PATH, RUN_DIRECTORY};
 use crate::own_program::own_name;

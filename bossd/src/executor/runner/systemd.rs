@@ -1,7 +1,7 @@
 //! Runs a hook as a transient unit, with its own control group and time limit. systemd is asked on
 //! the bus, and if that takes long also by its commands, which need no bus. The unit that is first
 //! at its gate becomes the hook, and the other gate is closed. A slow systemd is not a broken one,
-//! so both have as long as the hook has. Every wait has a limit. [`start`] starts the units.
+//! so both have as long as the hook has. Every wait has a limit. [`start_unit`] starts the units.
 //!
 //! An urgent demote never waits for systemd: bossd runs its hooks itself.
 //!
@@ -10,7 +10,7 @@
 //! ended. If that report is missing, the hook counts as failed, and a demote hook is called again.
 
 mod patience;
-mod start;
+mod start_unit;
 
 use std::cell::Cell;
 use std::io;
@@ -25,9 +25,9 @@ use super::direct::Direct;
 use super::forget;
 use super::gate;
 use super::groups::HookGroups;
+use super::hook_program::HookProgram;
 use super::output::{LastLines, Output, Pipes};
 use super::processes::HookProcesses;
-use super::program::HookProgram;
 use super::tree::{Spared, Watched};
 use super::unit_name::UnitNames;
 use crate::clock;
@@ -36,7 +36,7 @@ use crate::hooks::plan::{Call, HookEvent};
 use crate::journal;
 use crate::systemd::bus::Bus;
 use crate::systemd::unit::UnitExit;
-use start::{AtGate, EndSource};
+use start_unit::{AtGate, EndSource};
 
 /// Starts hooks with systemd.
 #[derive(Debug)]

@@ -8,7 +8,7 @@ use control::message::Message;
 use election::{Epoch, Moment};
 use tracing::info;
 
-use super::members::Failing;
+use super::members_hooks::Failing;
 use super::{Running, Transitions};
 use crate::hooks::plan::HookEvent;
 use crate::ipc::HookFacts;

@@ -5,7 +5,7 @@ mod attempts;
 mod fault;
 mod keepalived;
 mod left_over;
-mod members;
+mod members_hooks;
 mod messages;
 mod reassert;
 mod role;

@@ -15,7 +15,7 @@ use tracing::{info, warn};
 use super::handle::{WorkerOrders, WorkerProcess};
 use super::messages::{FromWorker, ToWorker};
 use super::orphans::end_orphans;
-use super::store::PROGRAM;
+use super::store_program::PROGRAM;
 use super::{MARK, pause};
 use crate::clock;
 use crate::config::{self, CheckKind, Config, Sources};

@@ -5,7 +5,7 @@
 //!
 //! In the executor, [`keeper`] keeps a worker running, and [`handle`] has the ends of the channel.
 //! [`messages`] are what both exchange. In the worker, [`run`] is the main loop, and `program` runs one
-//! program to its end. The work is in `checks`, `tasks`, `score` and `store`.
+//! program to its end. The work is in `checks`, `tasks`, `score` and `store_program`.
 
 pub(super) mod checks;
 mod exchange;
@@ -16,7 +16,7 @@ pub(super) mod orphans;
 mod program;
 pub mod run;
 mod score;
-mod store;
+mod store_program;
 mod tasks;
 
 use std::time::Duration;

@@ -14,7 +14,7 @@ use tokio::time::{MissedTickBehavior, interval};
 use tracing::{Level, error, info};
 
 use super::messages::{FromWorker, ToWorker};
-use super::{checks, score, store, tasks};
+use super::{checks, score, store_program, tasks};
 use crate::config::{self, Config};
 use crate::executor::runner::gate::give_up_oom_score;
 use crate::executor::runner::tree::{Spared, become_subreaper, kill_leftovers, reap_adopted};
@@ -40,7 +40,7 @@ fn works(news: &News, spared: &Spared) -> Vec<Box<dyn Work>> {
         checks::work(news, spared),
         tasks::work(news, spared),
         score::work(news, spared),
-        store::work(news, spared),
+        store_program::work(news, spared),
     ];
     works.into_iter().flatten().collect()
 }

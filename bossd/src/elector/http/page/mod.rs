@@ -1,14 +1,14 @@
 //! The page for people. It is complete without a script, and needs nothing from another server.
 //!
 //! - [`verdict`] writes the top: the boss, whether all is well, what to do, and what comes next
-//! - [`members`] writes the table of the servers, and [`timeline`] what has happened
+//! - [`member_table`] writes the table of the servers, and [`timeline`] what has happened
 //! - [`text`] and [`times`] write HTML; only they decide what is markup
 //!
 //! The HTML stays the same while nothing happens. `page.js` fetches it again after each change, and
 //! replaces only what differs. Nothing is rendered there a second time.
 
 mod causes;
-mod members;
+mod member_table;
 mod text;
 mod timeline;
 mod times;
@@ -34,7 +34,7 @@ pub fn render(view: &View<'_>) -> String {
     header(&mut page, view);
     page.raw("<main>\n");
     verdict::add(&mut page, view);
-    members::add(&mut page, view);
+    member_table::add(&mut page, view);
     timeline::add(&mut page, view);
     page.raw("</main>\n");
     footer(&mut page, view);

@@ -2,8 +2,8 @@
 //! postcard. The body does not name the sender, because the connection's certificate does.
 
 mod bodies;
-mod health;
-mod role;
+mod health_extension;
+mod role_extension;
 
 use std::sync::Arc;
 
@@ -77,7 +77,7 @@ pub fn encode(envelope: &Envelope) -> Frame {
                 phase: phase_number(*phase),
                 epoch: epoch.map(|e| e.0),
             };
-            frame(kind::HEARTBEAT, term, message, &role::write_permit(permit.as_ref()))
+            frame(kind::HEARTBEAT, term, message, &role_extension::write_permit(permit.as_ref()))
         }
         Message::HeartbeatReply {
             seq,
@@ -93,8 +93,8 @@ pub fn encode(envelope: &Envelope) -> Frame {
                 epoch: epoch.map(|epoch| epoch.0),
                 released: *released,
             };
-            let mut extensions = health::write(health);
-            role::write_facts(role.as_ref(), &mut extensions);
+            let mut extensions = health_extension::write(health);
+            role_extension::write_facts(role.as_ref(), &mut extensions);
             frame(kind::HEARTBEAT_REPLY, term, message, &extensions)
         }
         Message::Publish { state } => publish(term, state),
@@ -134,8 +134,8 @@ pub fn decode_election(frame: &Frame, sender: FrameSender) -> Result<Envelope, S
         kind::HEARTBEAT => read(body, heartbeat)?,
         kind::HEARTBEAT_REPLY => read(body, |doc: HeartbeatReply, extensions| {
             let HeartbeatReply { seq, version, ready, disk_ok, cut_off, epoch, released } = doc;
-            let (epoch, health) = (epoch.map(Epoch), health::read(extensions)?);
-            let role = role::read_facts(extensions)?;
+            let (epoch, health) = (epoch.map(Epoch), health_extension::read(extensions)?);
+            let role = role_extension::read_facts(extensions)?;
             let facts = Facts { ready, disk_ok, cut_off, epoch, released, health, role };
             Ok(Message::HeartbeatReply { seq, version: version.into(), facts })
         })?,
@@ -230,7 +230,7 @@ fn heartbeat(
     let known = PHASES.get(usize::from(phase)).copied();
     let phase = known.ok_or_else(|| SchemaError::value("a phase", phase))?;
     let (version, epoch, permit) =
-        (version.into(), epoch.map(Epoch), role::read_permit(extensions)?);
+        (version.into(), epoch.map(Epoch), role_extension::read_permit(extensions)?);
     Ok(Message::Heartbeat { seq, version, promise, phase, epoch, permit })
 }
 

@@ -1,6 +1,6 @@
 //! Tests the reasons for each standing of a node, and what would happen without the boss.
 
-mod health;
+mod check_effects;
 
 use std::sync::Arc;
 

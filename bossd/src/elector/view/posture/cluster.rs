@@ -6,7 +6,7 @@ use control::model::{Drained, HeldOff, Kind, Level, Member, Paused, Phase, Prese
 use election::Span;
 
 use super::alarms::{not_ready, still_active};
-use super::store;
+use super::store_findings;
 use crate::elector::view::votes::advice;
 
 type Reasons = Vec<(Level, String)>;
@@ -59,7 +59,7 @@ pub(super) fn boss(status: &Status, found: &mut Reasons) {
             found.push((Degraded, text.to_owned()));
             return;
         }
-        if let Some(text) = store::hidden_boss(status) {
+        if let Some(text) = store_findings::hidden_boss(status) {
             found.push((Unsafe, text));
             return;
         }

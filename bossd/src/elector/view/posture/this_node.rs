@@ -6,7 +6,7 @@ use control::model::{DemoteTime, Kind, Level, Status};
 use election::Span;
 
 use super::certificate::files_unused;
-use super::store;
+use super::store_findings;
 use crate::config::is_of_members;
 
 /// Returns the problems of the node that answers, except its alarms. The other members receive them
@@ -47,8 +47,8 @@ pub fn of_this_node(status: &Status) -> Vec<(Level, String)> {
             ),
         ));
     }
-    found.extend(store::unusable(status));
-    found.extend(store::slow(status).filter(|(level, _)| *level == Degraded));
+    found.extend(store_findings::unusable(status));
+    found.extend(store_findings::slow(status).filter(|(level, _)| *level == Degraded));
     found.extend(files_unused(status).map(|text| (Degraded, text)));
     found
 }

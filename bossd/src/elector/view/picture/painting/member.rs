@@ -10,7 +10,7 @@ use crate::elector::peers::LinkStatus;
 use crate::elector::peers::health::shortened;
 use crate::elector::view::picture::Background;
 use crate::elector::view::picture::healths::REPORTS_WITHIN;
-use crate::elector::view::store;
+use crate::elector::view::store_status;
 use crate::elector::view::versions::FIRST;
 
 impl Background {
@@ -125,7 +125,7 @@ impl Background {
             store: None,
         };
         if member.address.is_store() {
-            store::complete(&mut shown, self.store.as_ref(), snapshot);
+            store_status::complete(&mut shown, self.store.as_ref(), snapshot);
         }
         shown
     }

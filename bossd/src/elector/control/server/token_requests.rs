@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use super::Connection;
 use crate::clock::wall_s;
-use crate::elector::joining::check::{is_taken, taken};
+use crate::elector::joining::admission::{is_taken, taken};
 use crate::ipc::tokens::{TokenOrder, TokenResult};
 
 impl Connection {

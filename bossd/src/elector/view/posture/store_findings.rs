@@ -6,7 +6,7 @@ use control::model::{Level, Status};
 use election::Span;
 
 use crate::config::LONGEST_LEASE;
-use crate::elector::view::store::{lease_for, of};
+use crate::elector::view::store_status::{lease_for, of};
 
 /// Returns why the node that answers cannot use the store. The other members receive this too,
 /// because a store that only one server reaches may be missing when it is needed.

@@ -6,11 +6,11 @@ use control::model::{StorePromise, StoreStatus};
 use election::Span;
 
 use super::{ExplainedNode, ground};
-use crate::elector::view::store;
+use crate::elector::view::store_status;
 
 /// Returns the reasons: why the node has no vote of the record, or that it leads by it.
 pub(super) fn grounds(about: &ExplainedNode<'_>) -> Vec<Ground> {
-    let Some((member, store)) = store::of(about.status).filter(|_| about.is_me()) else {
+    let Some((member, store)) = store_status::of(about.status).filter(|_| about.is_me()) else {
         return Vec::new();
     };
     let tie = &member.name;

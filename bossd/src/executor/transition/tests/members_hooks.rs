@@ -2,7 +2,7 @@
 
 use control::model::Presence::{self, Connected, Left, Lost};
 
-use super::super::members::BETWEEN_CALLS;
+use super::super::members_hooks::BETWEEN_CALLS;
 use super::*;
 use crate::ipc::ListedMember;
 

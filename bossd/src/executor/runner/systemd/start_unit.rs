@@ -8,7 +8,7 @@ use election::Span;
 use tokio::net::unix::pipe;
 
 use super::Systemd;
-use crate::executor::runner::program::HookProgram;
+use crate::executor::runner::hook_program::HookProgram;
 use crate::executor::runner::tree::Watched;
 use crate::executor::runner::{by_command, gate};
 use crate::hooks::plan::Call;

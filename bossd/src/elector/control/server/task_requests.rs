@@ -7,7 +7,7 @@ use control::varlink::Fault;
 use serde_json::Value;
 
 use super::Connection;
-use crate::elector::control::tasks::describe;
+use crate::elector::control::task_changes::describe;
 
 impl Connection {
     /// Returns the list of tasks.
