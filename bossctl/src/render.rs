@@ -79,7 +79,9 @@ fn whole(status: &Status, colour: bool, add_details: fn(&Status, &mut Page)) -> 
     }
     page.item("boss", &boss(status));
     if let Some(Paused { reason, until_s }) = &status.paused {
-        page.item("paused", &until_resumed(reason.as_ref(), *until_s));
+        let until = until_s.map_or_else(|| "it is resumed".to_owned(), wall_clock);
+        let reason = reason.as_ref().map(|reason| format!(" ({reason})")).unwrap_or_default();
+        page.item("paused", &format!("no node can become boss until {until}{reason}"));
     }
     let quorum = status.quorum;
     page.item(
@@ -130,12 +132,6 @@ fn boss(status: &Status) -> String {
         Phase::Boss => format!("{node} at {address}, epoch {epoch}{since}"),
         other => format!("{node} at {address}, epoch {epoch}, {}", phase_name(*other)),
     }
-}
-
-fn until_resumed(reason: Option<&String>, until_s: Option<u64>) -> String {
-    let until = until_s.map_or_else(|| "it is resumed".to_owned(), wall_clock);
-    let reason = reason.map(|reason| format!(" ({reason})")).unwrap_or_default();
-    format!("no node can become boss until {until}{reason}")
 }
 
 fn this_node(status: &Status) -> String {

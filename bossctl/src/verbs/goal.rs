@@ -53,7 +53,10 @@ impl Goal {
                         "no other node took over: {} is boss again, epoch {}",
                         boss.node, boss.epoch
                     );
-                    Err(Missing::Lost { what, failed: others(status, &boss.node) })
+                    let voters = status.members.iter().filter(|member| member.kind == Kind::Voter);
+                    let others = voters.filter(|member| member.name != boss.node);
+                    let failed = others.map(|member| member.name.clone()).collect();
+                    Err(Missing::Lost { what, failed })
                 }
                 Some(boss) => Ok(became(boss)),
                 None => Err(Missing::Yet("no successor has become boss".to_owned())),
@@ -82,12 +85,6 @@ fn acting_after(status: &Status, epoch: u64) -> Option<&Boss> {
 
 fn became(boss: &Boss) -> String {
     format!("{} became boss, epoch {}", boss.node, boss.epoch)
-}
-
-/// Returns the other nodes that can be boss.
-fn others(status: &Status, boss: &str) -> Vec<String> {
-    let voters = status.members.iter().filter(|member| member.kind == Kind::Voter);
-    voters.map(|member| member.name.clone()).filter(|name| name != boss).collect()
 }
 
 /// Describes the current step of a change of boss.

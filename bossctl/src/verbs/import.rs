@@ -22,7 +22,9 @@ pub fn import(args: &args::ImportCommand) -> Result<Exit, Failure> {
     let report = out.join(REPORT);
     written.push(report.clone());
     write_new(&report, &render(&import, &written, COLUMNS)).map_err(failed)?;
-    answer(&render(&import, &written, width()))?;
+    // As all text of bossctl, the report is not wrapped in a pipe.
+    let width = if io::stdout().is_terminal() { COLUMNS } else { usize::MAX };
+    answer(&render(&import, &written, width))?;
     let is_complete = import.findings.iter().all(|finding| finding.kind != Kind::Lost);
     Ok(if is_complete { Exit::Done } else { Exit::No })
 }
@@ -56,12 +58,6 @@ fn write(import: &Import, out: &Path) -> io::Result<Vec<PathBuf>> {
 
 fn write_new(path: &Path, text: &str) -> io::Result<()> {
     OpenOptions::new().write(true).create_new(true).open(path)?.write_all(text.as_bytes())
-}
-
-/// Returns the width of the report on standard output. As all text of bossctl, it is not wrapped in a
-/// pipe.
-fn width() -> usize {
-    if io::stdout().is_terminal() { COLUMNS } else { usize::MAX }
 }
 
 /// The width of the report in its file and on a terminal.

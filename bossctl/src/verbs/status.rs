@@ -68,7 +68,9 @@ fn several(server: &Server, all: Vec<Daemon>, args: &args::Status) -> (String, E
         let (socket, (sender, receiver)) = (server.socket(&daemon), mpsc::channel());
         let at = socket.clone();
         // The timeouts of the client apply to each read, and not to the connection.
-        thread::spawn(move || sender.send(document(&at)));
+        thread::spawn(move || {
+            sender.send(Client::connect(&at, TOGETHER).and_then(|mut client| client.status()))
+        });
         (daemon, socket, receiver)
     };
     let asked: Vec<_> = all.into_iter().map(ask).collect();
@@ -90,10 +92,6 @@ fn several(server: &Server, all: Vec<Daemon>, args: &args::Status) -> (String, E
         }
     }
     (text, worst)
-}
-
-fn document(socket: &Path) -> Result<Value, ClientError> {
-    Client::connect(socket, TOGETHER)?.status()
 }
 
 /// How long to wait for all clusters together. The user wants to see the others.

@@ -29,7 +29,8 @@ pub(super) fn build(pieces: Vec<Piece>, findings: &mut Findings) -> Vec<Statemen
             Piece::Close(at) => builder.close(&at, following),
         }
     }
-    builder.finish()
+    builder.close_all("It was added at the end of the file.");
+    builder.root
 }
 
 /// Takes the next piece. All blocks end before one that stands outside of all others.
@@ -210,11 +211,6 @@ impl<'f> Builder<'f> {
         while !self.open.is_empty() {
             self.close_unfinished(&at, remedy);
         }
-    }
-
-    fn finish(mut self) -> Vec<Statement> {
-        self.close_all("It was added at the end of the file.");
-        self.root
     }
 }
 

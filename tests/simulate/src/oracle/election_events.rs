@@ -211,7 +211,10 @@ impl Oracle {
                     let slots = self.slot.times(u64::from(*rank));
                     let verdict = self.promises.campaigns(from, at, slots);
                     // A follower that was cut off checks whether a quorum answers again.
-                    let looks = verdict.is_err() && is_follower(&hosts[from], now);
+                    let looks = verdict.is_err()
+                        && hosts[from]
+                            .snapshot(now)
+                            .is_some_and(|it| it.standing == Standing::Follower);
                     self.take(if looks { Ok(()) } else { verdict });
                 }
                 if *proposed > env.term.next() {
@@ -346,10 +349,6 @@ impl Oracle {
         let verdict = claim_none::commits(&self.intervals, now, version, claim);
         self.take(verdict);
     }
-}
-
-fn is_follower(host: &Host, now: Instant) -> bool {
-    host.snapshot(now).is_some_and(|snapshot| snapshot.standing == Standing::Follower)
 }
 
 /// Returns whether the node has adopted the state in this message, and is a member there.
