@@ -212,19 +212,20 @@ mod tests {
     use super::super::{init, issue, now};
     use super::*;
 
-    struct Bench {
+    struct IssuedFiles {
         home: tempfile::TempDir,
     }
 
-    impl Bench {
+    impl IssuedFiles {
         /// An authority and the node beta, which has two additional addresses.
         fn new() -> Self {
-            let bench = Self { home: tempfile::tempdir().expect("a directory") };
-            init(&bench.ca(), "web", &mut io::sink()).expect("made");
+            let issued = Self { home: tempfile::tempdir().expect("a directory") };
+            init(&issued.ca(), "web", &mut io::sink()).expect("made");
             let addresses = ["10.0.0.2".to_owned(), "beta.example.org".to_owned()];
-            let request = Issue { node: "beta", dir: &bench.ca(), to: None, addresses: &addresses };
+            let request =
+                Issue { node: "beta", dir: &issued.ca(), to: None, addresses: &addresses };
             issue(&request, &mut io::sink()).expect("issued");
-            bench
+            issued
         }
 
         fn ca(&self) -> PathBuf {
@@ -264,42 +265,43 @@ mod tests {
 
     #[test]
     fn a_renewed_certificate_has_the_key_and_the_names_of_the_old_one() {
-        let bench = Bench::new();
-        let (before, key) = (bench.certificate(), fs::read(bench.file("node.key")).expect("there"));
-        let said = bench.renew(RenewKey::Keep).expect("renewed");
+        let issued = IssuedFiles::new();
+        let (before, key) =
+            (issued.certificate(), fs::read(issued.file("node.key")).expect("there"));
+        let said = issued.renew(RenewKey::Keep).expect("renewed");
         assert!(said.contains("for its existing key") && said.contains("bossctl reload"), "{said}");
-        let after = bench.certificate();
+        let after = issued.certificate();
         assert_ne!(before.0, after.0, "another certificate");
         assert_eq!((&before.1, &before.2), (&after.1, &after.2));
         assert!(after.1.contains("10.0.0.2") && after.1.contains("beta.example.org"), "{after:?}");
-        assert_eq!(fs::read(bench.file("node.key")).expect("there"), key);
-        assert!(!bench.file("node.crt.new").exists());
-        assert_eq!((bench.mode("node.crt"), bench.mode("node.key")), (0o644, 0o600));
+        assert_eq!(fs::read(issued.file("node.key")).expect("there"), key);
+        assert!(!issued.file("node.crt.new").exists());
+        assert_eq!((issued.mode("node.crt"), issued.mode("node.key")), (0o644, 0o600));
     }
 
     #[test]
     fn a_certificate_is_renewed_after_the_copy_of_the_key_was_removed() {
-        let bench = Bench::new();
-        let before = bench.certificate();
-        fs::remove_file(bench.file("node.key")).expect("there");
-        bench.renew(RenewKey::Keep).expect("renewed");
-        let after = bench.certificate();
+        let issued = IssuedFiles::new();
+        let before = issued.certificate();
+        fs::remove_file(issued.file("node.key")).expect("there");
+        issued.renew(RenewKey::Keep).expect("renewed");
+        let after = issued.certificate();
         assert_ne!(before.0, after.0, "another certificate");
         assert_eq!(before.2, after.2, "for the key on the server");
     }
 
     #[test]
     fn a_node_without_files_here_gets_a_new_bundle_which_a_second_run_replaces() {
-        let bench = Bench::new();
+        let issued = IssuedFiles::new();
         let renew_alpha = || {
             let mut out = Vec::new();
-            let request = Issue { node: "alpha", dir: &bench.ca(), to: None, addresses: &[] };
+            let request = Issue { node: "alpha", dir: &issued.ca(), to: None, addresses: &[] };
             renew(&request, RenewKey::Keep, &mut out)?;
             Ok::<_, CaError>(String::from_utf8(out).expect("text"))
         };
-        let file = bench.ca().join("alpha.bundle");
+        let file = issued.ca().join("alpha.bundle");
         // A killed run leaves this file.
-        fs::write(bench.ca().join("alpha.bundle.new"), "half").expect("ours");
+        fs::write(issued.ca().join("alpha.bundle.new"), "half").expect("ours");
         let said = renew_alpha().expect("a bundle");
         assert!(said.contains("bossctl install-bundle --force alpha.bundle"), "{said}");
         assert!(said.contains("bossctl reload --wait"), "{said}");
@@ -314,7 +316,7 @@ mod tests {
         renew_alpha().expect("another bundle");
         let second = read();
         assert_ne!(second.key, first.key);
-        assert!(!bench.ca().join("alpha.bundle.new").exists());
+        assert!(!issued.ca().join("alpha.bundle.new").exists());
 
         // Everything else under this name stays.
         let with_config = Bundle { config: Some("[cluster]\n".to_owned()), ..second };
@@ -327,65 +329,66 @@ mod tests {
 
     #[test]
     fn with_another_key_both_files_change_and_belong_together() {
-        let bench = Bench::new();
-        let before = bench.certificate();
-        bench.renew(RenewKey::Another).expect("renewed");
-        let after = bench.certificate();
+        let issued = IssuedFiles::new();
+        let before = issued.certificate();
+        issued.renew(RenewKey::Another).expect("renewed");
+        let after = issued.certificate();
         assert_ne!(before.2, after.2);
-        let key = key_at(&bench.file("node.key")).expect("a key");
+        let key = key_at(&issued.file("node.key")).expect("a key");
         assert_eq!(key.public_key_raw(), after.2);
-        assert_eq!(bench.mode("node.key"), 0o600);
+        assert_eq!(issued.mode("node.key"), 0o600);
     }
 
     #[test]
     fn a_renewal_ignores_leftovers_of_a_crash_and_keeps_a_symlink() {
-        let bench = Bench::new();
-        fs::write(bench.file("node.crt.new"), "half").expect("ours");
-        let elsewhere = bench.home.path().join("elsewhere.crt");
-        fs::rename(bench.file("node.crt"), &elsewhere).expect("ours");
-        symlink(&elsewhere, bench.file("node.crt")).expect("ours");
-        let before = bench.certificate();
-        bench.renew(RenewKey::Keep).expect("renewed");
-        assert!(bench.file("node.crt").is_symlink());
-        assert_ne!(bench.certificate().0, before.0);
+        let issued = IssuedFiles::new();
+        fs::write(issued.file("node.crt.new"), "half").expect("ours");
+        let elsewhere = issued.home.path().join("elsewhere.crt");
+        fs::rename(issued.file("node.crt"), &elsewhere).expect("ours");
+        symlink(&elsewhere, issued.file("node.crt")).expect("ours");
+        let before = issued.certificate();
+        issued.renew(RenewKey::Keep).expect("renewed");
+        assert!(issued.file("node.crt").is_symlink());
+        assert_ne!(issued.certificate().0, before.0);
     }
 
     #[test]
     fn a_renewal_of_unexpected_files_is_refused_and_overwrites_nothing() {
-        let bench = Bench::new();
-        let before = fs::read(bench.file("node.crt")).expect("there");
+        let issued = IssuedFiles::new();
+        let before = fs::read(issued.file("node.crt")).expect("there");
         let refused = |outcome: Result<String, CaError>, words: &str| {
             let text = outcome.expect_err(words).to_string();
             assert!(text.contains(words), "{text}");
-            assert_eq!(fs::read(bench.file("node.crt")).expect("there"), before, "{words}");
+            assert_eq!(fs::read(issued.file("node.crt")).expect("there"), before, "{words}");
         };
         refused(
-            bench.renew_from(&bench.ca(), "gamma", RenewKey::Keep),
+            issued.renew_from(&issued.ca(), "gamma", RenewKey::Keep),
             "not a certificate of node gamma",
         );
-        let other = bench.home.path().join("other-ca");
+        let other = issued.home.path().join("other-ca");
         init(&other, "web", &mut io::sink()).expect("made");
         refused(
-            bench.renew_from(&other, "beta", RenewKey::Keep),
+            issued.renew_from(&other, "beta", RenewKey::Keep),
             "does not contain the certificate",
         );
-        fs::write(bench.file("node.key"), "no key").expect("ours");
-        refused(bench.renew(RenewKey::Keep), "--new-key");
-        fs::remove_file(bench.file("node.crt")).expect("ours");
-        let text = bench.renew(RenewKey::Keep).expect_err("none there").to_string();
+        fs::write(issued.file("node.key"), "no key").expect("ours");
+        refused(issued.renew(RenewKey::Keep), "--new-key");
+        fs::remove_file(issued.file("node.crt")).expect("ours");
+        let text = issued.renew(RenewKey::Keep).expect_err("none there").to_string();
         assert!(text.contains("cannot read"), "{text}");
     }
 
     #[test]
     fn a_new_authority_can_renew_while_ca_crt_contains_both() {
-        let bench = Bench::new();
-        let other = bench.home.path().join("other-ca");
+        let issued = IssuedFiles::new();
+        let other = issued.home.path().join("other-ca");
         init(&other, "web", &mut io::sink()).expect("made");
-        let both = [bench.ca(), other.clone()].map(|dir| read(&dir.join("ca.crt")).expect("there"));
-        fs::write(bench.file("ca.crt"), both.concat()).expect("ours");
-        bench.renew_from(&other, "beta", RenewKey::Keep).expect("renewed by the new one");
+        let both =
+            [issued.ca(), other.clone()].map(|dir| read(&dir.join("ca.crt")).expect("there"));
+        fs::write(issued.file("ca.crt"), both.concat()).expect("ours");
+        issued.renew_from(&other, "beta", RenewKey::Keep).expect("renewed by the new one");
         let new = read_certificates(&other.join("ca.crt")).expect("there").swap_remove(0);
-        let leaf = read_certificates(&bench.file("node.crt")).expect("there").swap_remove(0);
+        let leaf = read_certificates(&issued.file("node.crt")).expect("there").swap_remove(0);
         let (new, leaf) =
             (parse(&other, &new).expect("sound"), parse(&other, &leaf).expect("sound"));
         let signed = ring::signature::UnparsedPublicKey::new(

@@ -98,12 +98,12 @@ async fn answer(
 }
 
 /// The directories of the authority and of the new server, and a token.
-struct Bench {
+struct NewServer {
     home: tempfile::TempDir,
     token: Token,
 }
 
-impl Bench {
+impl NewServer {
     fn new() -> Self {
         let home = tempfile::tempdir().expect("a directory");
         let authority = home.path().join("ca");
@@ -139,29 +139,30 @@ impl Bench {
 
 #[test]
 fn a_refused_server_asks_again_with_the_same_key_and_then_has_all_files() {
-    let bench = Bench::new();
-    let member = bench.member(vec![Some("no quorum"), None]);
-    let refused = bench.join(member.address).expect_err("a refusal");
+    let newcomer = NewServer::new();
+    let member = newcomer.member(vec![Some("no quorum"), None]);
+    let refused = newcomer.join(member.address).expect_err("a refusal");
     assert!(matches!(&refused, JoinError::ByMember(refusal) if refusal.text == "no quorum"));
     assert_eq!(refused.exit(), crate::exit::Exit::TryAgain);
-    assert_eq!(bench.file("tls/node.crt"), None);
-    let key = bench.file(".join.key").expect("it is kept");
+    assert_eq!(newcomer.file("tls/node.crt"), None);
+    let key = newcomer.file(".join.key").expect("it is kept");
 
-    let joined = bench.join(member.address).expect("it is accepted");
+    let joined = newcomer.join(member.address).expect("it is accepted");
     let Outcome::Now { identity, kind, address, wanted, .. } = joined else { panic!("{joined:?}") };
     assert_eq!((identity.node(), kind, wanted), ("delta", Kind::Witness, None));
     assert_eq!(address, "127.0.0.1:26770");
-    assert_eq!(bench.file("tls/node.key"), Some(key));
-    assert_eq!(bench.file(".join.key"), None);
-    let config = bench.file("cluster.toml").expect("installed");
+    assert_eq!(newcomer.file("tls/node.key"), Some(key));
+    assert_eq!(newcomer.file(".join.key"), None);
+    let config = newcomer.file("cluster.toml").expect("installed");
     for part in ["name = \"web\"", "[node]\nname = \"delta\"", "key = \"tls/node.key\""] {
         assert!(config.contains(part), "{config}");
     }
-    let mode = fs::metadata(bench.dir().join("tls/node.key")).expect("there").permissions().mode();
+    let mode =
+        fs::metadata(newcomer.dir().join("tls/node.key")).expect("there").permissions().mode();
     assert_eq!(mode & 0o777, 0o600);
 
     // Nothing is asked any more.
-    assert!(matches!(bench.join(member.address), Ok(Outcome::Before(_))));
+    assert!(matches!(newcomer.join(member.address), Ok(Outcome::Before(_))));
     let requests = member.requests.join().expect("no panic");
     let keys = requests.iter().map(|it| ::authority::requested_key(&it.request).expect("a key"));
     let keys: Vec<_> = keys.collect();
@@ -180,8 +181,8 @@ fn a_member_sends_the_roles_but_nothing_that_runs_programs() {
 
 #[test]
 fn a_member_of_another_authority_gets_no_request() {
-    let (bench, other) = (Bench::new(), Bench::new());
-    let member = bench.member(vec![None]);
+    let (newcomer, other) = (NewServer::new(), NewServer::new());
+    let member = newcomer.member(vec![None]);
     let foreign = other.join(member.address).expect_err("another authority");
     assert!(matches!(foreign, JoinError::Foreign { .. }), "{foreign}");
     assert!(member.requests.join().expect("no panic").is_empty());
@@ -189,28 +190,28 @@ fn a_member_of_another_authority_gets_no_request() {
 
 #[test]
 fn a_closed_port_is_reported_at_once() {
-    let bench = Bench::new();
+    let newcomer = NewServer::new();
     let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).expect("a port");
     let address = socket.local_addr().expect("bound");
     drop(socket);
-    let closed = bench.join(address).expect_err("nothing listens");
+    let closed = newcomer.join(address).expect_err("nothing listens");
     assert!(matches!(closed, JoinError::Closed { .. }), "{closed}");
 }
 
 #[test]
 fn other_certificates_and_an_own_configuration_are_never_overwritten() {
-    let bench = Bench::new();
-    fs::create_dir_all(bench.dir()).expect("a directory");
-    fs::write(bench.dir().join("cluster.toml"), "# mine\n").expect("writable");
-    let member = bench.member(vec![None]);
-    assert!(matches!(bench.join(member.address), Ok(Outcome::Now { .. })));
+    let newcomer = NewServer::new();
+    fs::create_dir_all(newcomer.dir()).expect("a directory");
+    fs::write(newcomer.dir().join("cluster.toml"), "# mine\n").expect("writable");
+    let member = newcomer.member(vec![None]);
+    assert!(matches!(newcomer.join(member.address), Ok(Outcome::Now { .. })));
     let requests = member.requests.join().expect("no panic");
     assert_eq!(requests[0].config.as_deref(), Some("# mine\n"), "the member checks it");
-    assert_eq!(bench.file("cluster.toml").as_deref(), Some("# mine\n"));
+    assert_eq!(newcomer.file("cluster.toml").as_deref(), Some("# mine\n"));
 
-    let other = Bench::new();
+    let other = NewServer::new();
     let nowhere = SocketAddr::from((Ipv4Addr::LOCALHOST, 1));
-    let installed = Bench { home: bench.home, token: other.token };
+    let installed = NewServer { home: newcomer.home, token: other.token };
     let refused = installed.join(nowhere).expect_err("it belongs to another authority");
     assert!(matches!(refused, JoinError::OtherCertificate { .. }), "{refused}");
     fs::remove_file(installed.dir().join("tls/node.crt")).expect("there");

@@ -27,7 +27,7 @@ pub(super) fn leads(
     let counts = |voter: &&NodeId| {
         // A voter without a host is the record in a store.
         let host = hosts.iter().position(|host| host.name == **voter).unwrap_or(hosts.len());
-        let life = given.who(host, term, name);
+        let life = given.incarnation(host, term, name);
         life.is_some_and(|life| state.knows(voter, life))
     };
     let count = votes.iter().filter(|v| state.members.has_vote(v)).filter(counts).count();

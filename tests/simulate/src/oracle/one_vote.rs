@@ -62,7 +62,12 @@ impl OneVote {
     }
 
     /// The incarnation of `host` that voted for `candidate` in `term`.
-    pub(super) fn who(&self, host: HostId, term: Term, candidate: &NodeId) -> Option<Incarnation> {
+    pub(super) fn incarnation(
+        &self,
+        host: HostId,
+        term: Term,
+        candidate: &NodeId,
+    ) -> Option<Incarnation> {
         let mut votes = self.0[host].iter().rev();
         let vote = votes.find(|vote| vote.term == term && vote.candidate == *candidate)?;
         Some(vote.life)
