@@ -5,7 +5,7 @@
 use std::fs;
 use std::io::{self, ErrorKind, Read as _};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use election::{Moment, Span};
 use nix::fcntl::OFlag;
@@ -21,6 +21,8 @@ use crate::tls::{CertFacts, TlsError, TlsFile, TlsMaterial, replacing};
 /// A chain of certificates has some kilobytes. Three files of this size fit into one frame to the
 /// elector.
 const LONGEST_FILE: u64 = 256 * 1024;
+/// Lower numbers are the accounts of services.
+const FIRST_ORDINARY_USER: u32 = 1000;
 /// How often the files are checked.
 const EVERY: Span = Span::from_secs(5);
 
@@ -75,7 +77,7 @@ pub fn report(config: &Config, elsewhere: bool) -> Result<String, String> {
     let now = UnixTime::now();
     let found = read(tls).map_err(lines)?;
     // A witness or an observer may run as another user, to whom the key belongs.
-    if let Some(owner) = owner_beside_root(&tls.key).filter(|_| config.may_be_boss()) {
+    if let Some(owner) = owner_beside_root(config).filter(|_| config.may_be_boss()) {
         let path = tls.key.display();
         return Err(format!(
             "{path} belongs to {owner}, who can read and change it: `chown root:root {path}`"
@@ -98,9 +100,13 @@ pub fn report(config: &Config, elsewhere: bool) -> Result<String, String> {
 }
 
 /// Returns the owner of the key if bossd runs as root but the key belongs to another user.
-fn owner_beside_root(key: &Path) -> Option<String> {
-    let owner = fs::metadata(key).ok()?.uid();
-    if owner == 0 || !nix::unistd::geteuid().is_root() {
+fn owner_beside_root(config: &Config) -> Option<String> {
+    let owner = fs::metadata(&config.tls.key).ok()?.uid();
+    // An ordinary user can check the files of the host, which root owns and runs with.
+    let is_roots = |file: &PathBuf| fs::metadata(file).is_ok_and(|file| file.uid() == 0);
+    let is_for_root = nix::unistd::geteuid().is_root()
+        || (owner >= FIRST_ORDINARY_USER && config.files.iter().all(is_roots));
+    if owner == 0 || !is_for_root {
         return None;
     }
     let known = nix::unistd::User::from_uid(nix::unistd::Uid::from_raw(owner)).ok().flatten();

@@ -1,9 +1,10 @@
 //! `bossd --check` as operators and their tools run it: before the first start, on a file that is
 //! not in its place yet, and into a pager that is closed.
 
-use std::fs;
+use std::fs::{self, Permissions};
 use std::io;
-use std::os::unix::fs::chown;
+use std::os::unix::fs::{PermissionsExt, chown};
+use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -83,6 +84,17 @@ fn a_check_refuses_a_key_that_an_ordinary_user_owns() {
     let (status, said) = server.check(&[]);
     assert_eq!(status, Some(78), "{said}");
     assert!(said.contains(&format!("chown root:root {}", key.display())), "{said}");
+    // The same user checks the files of root, with a copy of the program that it can reach.
+    let program = server.at("bossd");
+    fs::copy(bossd(), &program).expect("ours");
+    for directory in ["..", ".", "tls"] {
+        fs::set_permissions(server.at(directory), Permissions::from_mode(0o755)).expect("ours");
+    }
+    let mut command = Command::new(program);
+    let output = command.uid(4711).arg("--check").arg(server.at("cluster.toml")).output();
+    let output = output.expect("it runs");
+    let said = String::from_utf8_lossy(&output.stderr);
+    assert!(output.status.code() == Some(78) && said.contains("chown root:root"), "{output:?}");
 }
 
 #[test]
