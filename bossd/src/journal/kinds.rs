@@ -192,6 +192,8 @@ kinds! {
     ROLE_SURVIVES = "c116c5d6910f49e2a9b6eada6f5313d2";
     /// The demote hooks are too slow for an urgent demote.
     SLOW_DEMOTE = "5d14bb94697a44a48891141c81a8e8a5";
+    /// The demote hooks are fast enough again.
+    FAST_DEMOTE = "7cc91ad620e84b5b8683e5e5b369c415";
     /// The fence window leaves no time for the demote hooks.
     NO_ROOM = "9d74ee6b1d524d649021d8a2cc7b39c0";
     /// The fence window leaves enough time for the demote hooks again.
@@ -216,6 +218,8 @@ kinds! {
     CONFIGURATION_USABLE = "ad17591b8eeb4f9eb5976d7504fee026";
     /// A certificate expires within a month, or has expired.
     CERTIFICATE_ENDS = "681bf9a0fc4f43a58e9f0c91f08580f4";
+    /// A certificate that expired within a month was replaced.
+    CERTIFICATE_LASTS = "e444fff57d3a443a9b2f000133487b2c";
     /// The certificate of this node was renewed.
     CERTIFICATE_RENEWED = "ba428a3be10d46abbbdf4b29cceb0467";
     /// The certificate of this node could not be renewed.

@@ -1,5 +1,6 @@
 //! Logs changes that no single event reports: whether this node sees a quorum, and whether its
-//! hooks are too slow for an urgent demote, at each change; certificates that end soon, once a day.
+//! hooks are too slow for an urgent demote, at each change; certificates that end soon, once a day
+//! and when that is over.
 
 use std::collections::BTreeMap;
 
@@ -49,19 +50,32 @@ impl Outlook {
             }
             None => {}
         }
+        for member in self.renewed(status) {
+            let name = member.as_deref().unwrap_or("the authority");
+            info!(
+                message_id = journal::CERTIFICATE_LASTS,
+                boss_peer = member,
+                "the certificate of {name} no longer expires soon"
+            );
+        }
         for CertificateEnd { member, text } in self.ends(now, status) {
             warn!(message_id = journal::CERTIFICATE_ENDS, boss_peer = member, "{text}");
         }
-        if let Some(slow) = self.slow_demote(status) {
-            warn!(message_id = journal::SLOW_DEMOTE, "{slow}");
+        match self.demote_speed(status) {
+            Some(Err(slow)) => warn!(message_id = journal::SLOW_DEMOTE, "{slow}"),
+            Some(Ok(())) => info!(
+                message_id = journal::FAST_DEMOTE,
+                "the hooks of {} are fast enough for an urgent demote again", status.node
+            ),
+            None => {}
         }
     }
 
-    /// Returns that the hooks have become too slow for an urgent demote.
-    fn slow_demote(&mut self, status: &Status) -> Option<String> {
+    /// Returns whether the hooks are fast enough for an urgent demote, if that has changed.
+    fn demote_speed(&mut self, status: &Status) -> Option<Result<(), String>> {
         let slow = slow_demote(&status.node, &status.this.demotes, status.this.urgent_demote_ms);
         let was_slow = std::mem::replace(&mut self.is_slow, slow.is_some());
-        slow.filter(|_| !was_slow)
+        (was_slow != self.is_slow).then(|| slow.map_or(Ok(()), Err))
     }
 
     /// Returns whether there is a quorum, if that should be logged now.
@@ -77,11 +91,23 @@ impl Outlook {
         })
     }
 
+    /// Forgets the certificates that no longer end soon, so that their next end is logged at once.
+    /// Returns those that were renewed: a member that was removed has none.
+    fn renewed(&mut self, status: &Status) -> Vec<Option<String>> {
+        let all = ends(status);
+        let ends_soon = |whose: &&Option<String>| all.iter().any(|end| end.member == **whose);
+        let mut over: Vec<_> = self.ends.keys().filter(|it| !ends_soon(it)).cloned().collect();
+        self.ends.retain(|whose, _| !over.contains(whose));
+        let has_one = |name: &String| {
+            *name == status.node || status.member(name).is_some_and(|it| it.certificate.is_some())
+        };
+        over.retain(|whose| whose.as_ref().is_none_or(has_one));
+        over
+    }
+
     /// Returns the certificates whose end should be logged now.
     fn ends(&mut self, now: Moment, status: &Status) -> Vec<CertificateEnd> {
         let all = ends(status);
-        // Forgets a renewed certificate, so that its next end is logged at once.
-        self.ends.retain(|whose, _| all.iter().any(|end| end.member == *whose));
         let is_due = |logged: &Moment| logged.plus(BETWEEN_CERTIFICATES).over_when_either(now);
         let due = |end: &CertificateEnd| self.ends.get(&end.member).is_none_or(is_due);
         let due: Vec<CertificateEnd> = all.into_iter().filter(due).collect();
@@ -165,12 +191,14 @@ mod tests {
     }
 
     #[test]
-    fn slow_hooks_are_logged_once_until_they_are_fast_again() {
+    fn slow_hooks_are_logged_once_and_again_when_they_are_fast() {
         let (mut outlook, mut status) = (Outlook::new(after(0)), status(3));
-        assert_eq!(outlook.slow_demote(&status), None);
-        for (limit, is_told) in [(1, true), (2, false), (60_000, false), (1, true)] {
+        assert_eq!(outlook.demote_speed(&status), None);
+        for (limit, is_fast) in
+            [(1, Some(false)), (2, None), (60_000, Some(true)), (1, Some(false))]
+        {
             status.this.urgent_demote_ms = limit;
-            assert_eq!(outlook.slow_demote(&status).is_some(), is_told, "{limit} ms");
+            assert_eq!(outlook.demote_speed(&status).map(|it| it.is_ok()), is_fast, "{limit} ms");
         }
     }
 
@@ -179,8 +207,10 @@ mod tests {
         const DAY: u64 = 24 * 60 * 60;
         let mut outlook = Outlook::new(after(0));
         let mut told = |seconds, status: &Status| {
+            let renewed = outlook.renewed(status).into_iter().flatten();
             let ends = outlook.ends(after(seconds), status).into_iter();
-            ends.map(|end| end.member.expect("a member's")).collect::<Vec<_>>()
+            let ends = ends.map(|end| end.member.expect("a member's"));
+            renewed.map(|member| format!("{member} renewed")).chain(ends).collect::<Vec<_>>()
         };
         let mut status = status(3);
         let me = status.node.clone();
@@ -196,7 +226,7 @@ mod tests {
         assert_eq!(told(DAY + 1, &status), [me.as_str()]);
         assert_eq!(told(DAY + 3, &status), [other.as_str()]);
         status.certificate = Some(lasting(300));
-        assert_eq!(told(DAY + 4, &status), Vec::<String>::new());
+        assert_eq!(told(DAY + 4, &status), [format!("{me} renewed")]);
         status.certificate = Some(lasting(20));
         assert_eq!(told(DAY + 5, &status), [me.as_str()]);
     }
