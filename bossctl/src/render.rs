@@ -125,7 +125,10 @@ fn cluster(status: &Status) -> String {
 
 fn boss(status: &Status) -> String {
     let Some(Boss { node, epoch, address, since_ms, phase }) = &status.boss else {
-        return "none".to_owned();
+        let reported = status.reported_boss.as_ref();
+        let reported =
+            reported.map(|it| format!("{}, epoch {}, as {} reports", it.node, it.epoch, it.by));
+        return reported.unwrap_or_else(|| "none".to_owned());
     };
     let since = since_ms.map(|since| format!(", for {}", duration(since))).unwrap_or_default();
     match phase {

@@ -11,8 +11,8 @@ pub struct History {
     pub cluster: String,
     /// The node that answers and has observed the times.
     pub node: String,
-    /// The start of its observations (the start of its elector), on its wall clock, in seconds
-    /// since 1970.
+    /// The start of its elector, on its wall clock, in seconds since 1970. It has learned earlier
+    /// times from other members, or has saved them.
     pub looks_since_s: u64,
     /// How many bosses it has seen since then. `entries` has only the latest.
     #[serde(default)]

@@ -44,6 +44,9 @@ pub struct Status {
     pub quorum: Quorum,
     /// The boss as far as this node knows; `None` if it knows of none.
     pub boss: Option<Boss>,
+    /// The boss that another member follows, if this node has no connection to it and knows none.
+    #[serde(default)]
+    pub reported_boss: Option<ReportedBoss>,
     /// Details about the node that answers.
     pub this: ThisNode,
     /// There is no boss because of a handover: the previous boss has demoted gracefully, and a new
@@ -131,6 +134,15 @@ pub struct Boss {
     pub since_ms: Option<u64>,
     /// The phase of the boss. It acts only in phase `boss`.
     pub phase: Phase,
+}
+
+/// A boss that this node only knows from another member.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ReportedBoss {
+    pub node: String,
+    pub epoch: u64,
+    /// The member that reports it.
+    pub by: String,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

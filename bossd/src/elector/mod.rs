@@ -42,6 +42,7 @@ use self::start_error::{ElectorStartError, system};
 use self::store::{Helpers, Programs, StoreMember};
 use self::view::picture::Background;
 use self::view::reports::reports;
+use self::view::saved_history::SavedHistory;
 use crate::config::{Attach, Config};
 use crate::ipc::marker::{MarkerFile, OpenMarker};
 use crate::ipc::{self, Part, StartUp, ToElector, ToExecutor};
@@ -289,7 +290,7 @@ fn assemble(
     // Before the first election, which this node must not win while a check fails.
     let health = Command::SetHealth(start.health.health.into());
     let _ = node.handle_command(clock::now(), 0, health);
-    let since_s = dir.since_s();
+    let (since_s, saved, history) = (dir.since_s(), dir.read_history(), dir.history_file());
     let (directory, names) = (config.node.state_directory.clone(), look_ups.clone());
     let helpers = Helpers { look_ups: names, programs, directory };
     let store = StoreMember::start(&config, start.store.clone(), helpers)
@@ -301,13 +302,14 @@ fn assemble(
     let mut background = Background::new(start, config, cluster);
     background.observers = observers::Observers::new(attach);
     background.since_s = since_s;
+    background.restore(SavedHistory::parse(&saved.unwrap_or_default()));
     let (paint, pictures) = watch::channel(Arc::new(background.first_picture(&node)));
     let (commands, operator_requests) = mpsc::channel(COMMANDS_WAITING);
     let (reloads, reload_requests) = mpsc::channel(COMMANDS_WAITING);
     let tasks_now = tasks.watch();
     peers.allow_joining(Joining::new(tokens.clone(), commands.clone(), pictures.clone()));
     let channels = Channels { commands, reloads, look_ups: look_ups.clone(), tokens, tasks };
-    let (reports, reporter) = reports(pictures.clone(), to_executor.clone());
+    let (reports, reporter) = reports(pictures.clone(), to_executor.clone(), history);
     let (rights, limits) = (access.0.subscribe(), ControlLimits::default());
     control::spawn(control, rights, limits, pictures.clone(), channels, reporter.run())
         .map_err(system("serving the control socket"))?;

@@ -5,6 +5,7 @@
 
 pub mod authorities;
 mod error;
+mod history_file;
 mod place;
 mod replaced;
 mod safeguards;
@@ -25,6 +26,7 @@ use crate::clock;
 use crate::journal;
 pub use error::StateDirError;
 use error::io_error;
+pub use history_file::HistoryFile;
 pub use place::StatePlace;
 use replaced::new_incarnation;
 use safeguards::{check_generation, check_permissions};
@@ -56,6 +58,7 @@ pub struct StateDir {
     reset_secret: [u8; 32],
     /// The settings for operators, if they are written.
     settings: Option<SettingsFile>,
+    history: HistoryFile,
     // Held as long as the directory is in use.
     lock: Flock<File>,
 }
@@ -117,8 +120,9 @@ impl StateDir {
             },
         };
         let reset_secret = reset_secret(path)?;
-        let settings = None;
-        let mut dir = Self { path: path.to_owned(), place, stored, reset_secret, settings, lock };
+        let (settings, history) = (None, HistoryFile::default());
+        let mut dir =
+            Self { path: path.to_owned(), place, stored, reset_secret, settings, history, lock };
         if is_new {
             // The incarnation of a new life must be durable before any peer learns it.
             let written = dir.write(dir.stored.hard.clone());

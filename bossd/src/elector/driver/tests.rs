@@ -108,7 +108,8 @@ fn restarted_beta_beside(
     let (_, messages) = ipc::channel::<ToElector, ToExecutor>(theirs).expect("a channel");
 
     let (pictures, latest) = watch::channel(Arc::new(background.first_picture(&node)));
-    let (reports, _) = reports(latest, executor.clone());
+    let history = crate::state::directory::HistoryFile::default();
+    let (reports, _) = reports(latest, executor.clone(), history);
     let inputs = Inputs {
         peers,
         storage,

@@ -48,6 +48,9 @@ pub struct Health {
     /// An extension: [`OBSERVERS`].
     #[serde(skip)]
     pub observers: Option<Arc<[u8]>>,
+    /// The epoch and the name of the acting boss that it follows. An extension: [`BOSS`].
+    #[serde(skip)]
+    pub boss: Option<(u64, String)>,
 }
 
 /// A problem that a node reports to its peers, so that their status shows it too.
@@ -94,6 +97,7 @@ impl Health {
             checks: Vec::new(),
             addresses: Vec::new(),
             observers: None,
+            boss: None,
             ..*self
         };
         let mut extensions = Extensions::new();
@@ -108,6 +112,7 @@ impl Health {
         extensions.extend(list_of(CHECKS, self.checks.iter().map(shortened).collect()));
         extensions.extend(list_of(ADDRESSES, self.addresses.iter().map(alarm).collect()));
         extensions.extend(self.score.map(|score| (SCORE, to_bytes(&score))));
+        extensions.extend(self.boss.as_ref().map(|boss| (BOSS, to_bytes(boss))));
         let observers = self.observers.as_ref().filter(|bytes| bytes.len() <= LONGEST_EXTENSION);
         extensions.extend(observers.map(|bytes| (OBSERVERS, bytes.to_vec())));
         encode(&body, &extensions)
@@ -123,6 +128,7 @@ impl Health {
         health.checks = list_in(&extensions, CHECKS)?;
         health.addresses = list_in(&extensions, ADDRESSES)?;
         health.score = extensions.get(&SCORE).map(|score| from_bytes(score)).transpose()?;
+        health.boss = extensions.get(&BOSS).map(|boss| from_bytes(boss)).transpose()?;
         health.observers = match extensions.get(&OBSERVERS) {
             Some(bytes) if bytes.len() > LONGEST_EXTENSION => {
                 return Err(SchemaError::value("the length of an extension", bytes.len()));
@@ -138,6 +144,7 @@ impl Health {
         };
         let texts = health.alarms.iter().map(|alarm| &alarm.text);
         let texts = texts.chain(&health.promote_failed).chain([&health.version]);
+        let texts = texts.chain(health.boss.as_ref().map(|(_, name)| name));
         if let Some(text) = texts.into_iter().find(|text| text.len() > LONGEST_TEXT) {
             return Err(SchemaError::value("the length of a text", text.len()));
         }
@@ -186,6 +193,8 @@ const ADDRESSES: u16 = 5;
 const SCORE: u16 = 6;
 /// The number of the extension with [`Health::observers`].
 const OBSERVERS: u16 = 7;
+/// The number of the extension with [`Health::boss`].
+const BOSS: u16 = 8;
 const MOST_ALARMS: usize = 32;
 /// In bytes.
 const LONGEST_TEXT: usize = 4 * 1024;
@@ -221,6 +230,7 @@ mod tests {
             checks: vec![check("no process haproxy")],
             addresses: vec![alarm],
             score: Some(-7),
+            boss: Some((9, "alpha".to_owned())),
             ..health
         };
         let lost = vec![lost("gamma: its job may still be active")];
@@ -229,8 +239,15 @@ mod tests {
         // A version without these extensions reads the rest.
         let (old, _): (Health, Extensions) = decode(&body).expect("the same body");
         let (checks, addresses) = (Vec::new(), Vec::new());
-        let without =
-            Health { followers: None, since_s: None, checks, addresses, score: None, ..health };
+        let without = Health {
+            followers: None,
+            since_s: None,
+            checks,
+            addresses,
+            score: None,
+            boss: None,
+            ..health
+        };
         assert_eq!(old, without);
     }
 

@@ -1,14 +1,16 @@
 //! Records when each boss acted. The cluster state keeps epochs, names and causes, but no times,
 //! because clocks of different hosts are never compared. Each node therefore records the times with
-//! its own clocks from the start of its elector, and learns earlier times from the other members.
-//! This is only for display.
+//! its own clocks from the start of its elector. It learns earlier times from the other members and
+//! from its saved history. This is only for display.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use control::history::{Entry, History};
 use election::{ClusterState, HISTORY, HistoryEntry, Moment, Snapshot, Span};
 use serde::{Deserialize, Serialize};
 
+use super::saved_history::SavedTimes;
 use crate::ipc::transition_id;
 
 /// The bosses that were seen since this elector started.
@@ -17,6 +19,10 @@ pub struct Chronicle {
     /// The wall clock's seconds when the recording began.
     since_s: u64,
     seen: BTreeMap<u64, Seen>,
+    /// What earlier electors of this node have seen.
+    saved: Arc<[SavedTimes]>,
+    /// Counts the changes of `seen` and `acting`, except for the time that passes.
+    revision: u64,
     /// How many bosses this elector has seen act, and the highest of their epochs. `seen` forgets the
     /// oldest.
     bosses: u64,
@@ -54,7 +60,27 @@ struct Seen {
 impl Chronicle {
     pub fn new(wall_s: u64) -> Self {
         let (seen, acting, without) = (BTreeMap::new(), None, None);
-        Self { since_s: wall_s, seen, bosses: 0, latest: 0, acting, without, watches: false }
+        let saved = Arc::default();
+        Self {
+            since_s: wall_s,
+            seen,
+            saved,
+            revision: 0,
+            bosses: 0,
+            latest: 0,
+            acting,
+            without,
+            watches: false,
+        }
+    }
+
+    /// Sets the times for epochs that neither this elector nor another member has seen.
+    pub(super) fn restore(&mut self, saved: &[SavedTimes]) {
+        self.saved = saved.into();
+    }
+
+    pub(super) fn revision(&self) -> u64 {
+        self.revision
     }
 
     /// Records the epoch of the boss that acts now, if one is known. Epochs that the cluster state
@@ -62,6 +88,7 @@ impl Chronicle {
     pub fn look(&mut self, now: Moment, wall_s: u64, snapshot: &Snapshot) {
         let acting = snapshot.boss.as_ref().map(|(_, epoch)| epoch.0);
         let before = std::mem::replace(&mut self.acting, acting);
+        self.revision += u64::from(before != acting);
         if let Some(seen) = before.and_then(|epoch| self.seen.get_mut(&epoch)) {
             // The boss acted until this update.
             seen.last = now;
@@ -143,6 +170,7 @@ impl Chronicle {
                 without_ms: sight.without_ms,
             };
             self.seen.insert(sight.epoch, seen);
+            self.revision += 1;
         }
         // The next update drops the epochs that the cluster has dropped. Until then, this is the
         // limit.
@@ -156,16 +184,23 @@ impl Chronicle {
         let entries = state.history.iter().rev().map(|entry| {
             let epoch = entry.epoch.0;
             let acts = self.acting == Some(epoch);
-            let seen = self.seen.get(&epoch);
+            let seen = self.seen.get(&epoch).map(|seen| SavedTimes {
+                epoch,
+                seen_s: seen.wall_s,
+                from_start: seen.from_start,
+                acted_ms: Some(self.acted(now, epoch, seen).as_millis()),
+                without_ms: seen.without_ms,
+            });
+            let seen = seen.or_else(|| self.saved.iter().find(|it| it.epoch == epoch).copied());
             Entry {
                 epoch,
                 node: entry.node.to_string(),
                 cause: cause(state, entry),
                 transition: transition_id(entry.node.as_str(), epoch, "promote"),
                 acts,
-                seen_s: seen.map(|seen| seen.wall_s),
+                seen_s: seen.map(|seen| seen.seen_s),
                 from_start: seen.is_some_and(|seen| seen.from_start),
-                acted_ms: seen.map(|seen| self.acted(now, epoch, seen).as_millis()),
+                acted_ms: seen.and_then(|seen| seen.acted_ms),
                 without_boss_ms: seen.and_then(|seen| seen.without_ms),
                 failed_check: None,
             }
@@ -195,8 +230,6 @@ pub(super) fn cause(state: &ClusterState, entry: &HistoryEntry) -> String {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
     use election::{
         Address, Cause, Epoch, Founding, Incarnation, Kind, Member, Members, NodeId, Policy,
         Profile, Term, Timing, Version,

@@ -11,7 +11,7 @@ mod waits;
 
 use control::explanation::{About, Explanation, Ground};
 use control::history::History;
-use control::model::{HeldOff, Member, Phase, Status};
+use control::model::{HeldOff, Member, Phase, ReportedBoss, Status};
 use election::{Ineligible, Moment, NodeId, Snapshot, Span};
 
 use super::picture::Picture;
@@ -77,6 +77,14 @@ impl ExplainedNode<'_> {
 
     fn verdict(&self) -> String {
         let name = self.name();
+        if let Some(ReportedBoss { node, epoch, by }) = &self.status.reported_boss {
+            let is = if node == name {
+                "the boss".to_owned()
+            } else {
+                format!("not the boss: {node} is")
+            };
+            return format!("{name} is {is}, epoch {epoch}, as {by} reports");
+        }
         match &self.status.boss {
             Some(boss) if boss.node == name => match boss.phase {
                 Phase::Boss => format!("{name} is the boss, epoch {}", boss.epoch),

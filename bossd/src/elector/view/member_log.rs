@@ -1,7 +1,7 @@
 //! The changes of the members for the history: departures, losses, returns, and what changed in
 //! the list. Only the leader records them, and it tells the others, so that all members show the
-//! same. They are kept in memory, apart from the bosses. Of the member with the most changes the
-//! oldest one is forgotten first, so that an unstable link does not push out everything else.
+//! same. Of the member with the most changes the oldest one is forgotten first, so that an unstable
+//! link does not push out everything else.
 
 mod checks;
 
@@ -52,7 +52,12 @@ impl MemberLog {
         }
     }
 
-    fn add(&mut self, id: ChangeId, change: MemberEvent) {
+    /// Returns all changes, for the saved history.
+    pub(super) fn saved(&self) -> Vec<(ChangeId, MemberEvent)> {
+        self.0.iter().map(|(id, change)| (*id, change.clone())).collect()
+    }
+
+    pub(super) fn add(&mut self, id: ChangeId, change: MemberEvent) {
         let changes = Arc::make_mut(&mut self.0);
         changes.insert(id, change);
         while changes.len() > MOST_CHANGES {

@@ -12,6 +12,7 @@ pub mod picture;
 pub mod posture;
 pub mod reports;
 mod roles;
+pub(super) mod saved_history;
 pub mod store_status;
 mod versions;
 mod votes;

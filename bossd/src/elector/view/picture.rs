@@ -25,11 +25,13 @@ use tracing::warn;
 use super::chronicle::{Chronicle, Sight};
 use super::member_log::MemberLog;
 use super::roles::ShortRoles;
+use super::saved_history::{SavedHistory, SavedTimes};
 use super::store_status::StoreFacts;
 use crate::elector::loop_gap::LoopGaps;
 use crate::elector::observers::Observers;
 use crate::elector::peers::LinkStatus;
 use crate::elector::peers::health::{Health, HealthAlarm};
+use crate::elector::peers::presence::ChangeId;
 use crate::elector::peers::wire::Said;
 use crate::elector::prepare;
 use crate::tls::CertFacts;
@@ -53,6 +55,8 @@ pub struct Picture {
     /// Composed when it is first read.
     status: OnceLock<Status>,
 }
+
+pub(super) type HistoryRevision = (u64, Option<ChangeId>);
 
 /// The hooks, as reported by the executor.
 #[derive(Clone, Debug)]
@@ -100,6 +104,17 @@ impl Picture {
             self.background.chronicle.tell(self.taken, cluster, node, &self.snapshot.state);
         self.background.member_log.name_failed_checks(&mut bosses.entries);
         History { members, ..bosses }
+    }
+
+    /// Returns the history for the state directory.
+    pub(super) fn saved_history(&self) -> SavedHistory {
+        let bosses = self.history().entries.iter().filter_map(SavedTimes::of).collect();
+        SavedHistory { bosses, members: self.background.member_log.saved() }
+    }
+
+    /// Returns a value that changes when the saved history does.
+    pub(super) fn history_revision(&self) -> HistoryRevision {
+        (self.background.chronicle.revision(), self.background.member_log.latest())
     }
 }
 
@@ -341,6 +356,14 @@ impl Background {
     /// Learns when another member saw bosses act.
     pub fn learn(&mut self, sights: &[Sight]) {
         self.chronicle.learn(clock::now(), clock::wall_s(), sights);
+    }
+
+    /// Continues the history that an earlier elector of this node has saved.
+    pub(in crate::elector) fn restore(&mut self, saved: SavedHistory) {
+        self.chronicle.restore(&saved.bosses);
+        for (id, change) in saved.members {
+            self.member_log.add(id, change);
+        }
     }
 
     /// Sets what the executor knows about the virtual addresses.

@@ -1,6 +1,6 @@
-//! Composes a status when something has changed, and reports it: to the log, the service manager
-//! and the other members. This happens on the control thread. The election's thread publishes the
-//! facts, and composes no status itself.
+//! Composes a status when something has changed, and reports it: to the log, the service manager,
+//! the other members and the saved history. This happens on the control thread. The election's thread
+//! publishes the facts, and composes no status itself.
 
 use std::sync::Arc;
 
@@ -9,10 +9,11 @@ use tokio::sync::{Notify, watch};
 
 use super::one_line::one_line;
 use super::outlook::Outlook;
-use super::picture::Picture;
+use super::picture::{HistoryRevision, Picture};
 use crate::clock;
 use crate::elector::peers::health::Health;
 use crate::ipc::{self, ToExecutor};
+use crate::state::directory::HistoryFile;
 
 /// How often the status line is repeated, because a message may be lost. Each message wakes the
 /// executor and the service manager.
@@ -38,19 +39,32 @@ pub struct Reporter {
     outlook: Outlook,
     /// The last status line for the service manager, and its time.
     line: (String, Moment),
+    history: HistoryFile,
+    saved: HistoryRevision,
 }
 
 /// Creates both sides.
 pub fn reports(
     pictures: watch::Receiver<Arc<Picture>>,
     executor: ipc::Sender<ToExecutor>,
+    history: HistoryFile,
 ) -> (Reports, Reporter) {
     let news = Arc::new(Notify::new());
     let (health, latest) = watch::channel(None);
     let (composed, latest_composed) = watch::channel(None);
     let (outlook, line) = (Outlook::new(clock::now()), (String::new(), Moment::default()));
-    let reporter =
-        Reporter { news: news.clone(), pictures, health, composed, executor, outlook, line };
+    let saved = pictures.borrow().history_revision();
+    let reporter = Reporter {
+        news: news.clone(),
+        pictures,
+        health,
+        composed,
+        executor,
+        outlook,
+        line,
+        history,
+        saved,
+    };
     (Reports { news, health: latest, composed: latest_composed }, reporter)
 }
 
@@ -79,6 +93,10 @@ impl Reporter {
         if *self.health.borrow() != health {
             self.health.send_replace(health);
         }
+        let revision = picture.history_revision();
+        if std::mem::replace(&mut self.saved, revision) != revision {
+            self.history.set(picture.saved_history().render());
+        }
         self.composed.send_replace(Some(picture.clone()));
     }
 }
@@ -100,7 +118,7 @@ mod tests {
         let (executor, _) = ipc::channel::<ToExecutor, ToElector>(ours).expect("a channel");
         let (_, messages) = ipc::channel::<ToElector, ToExecutor>(theirs).expect("a channel");
         let mut messages = messages.into_queue();
-        let (mut reports, reporter) = reports(latest, executor);
+        let (mut reports, reporter) = reports(latest, executor, HistoryFile::default());
         tokio::spawn(reporter.run());
         for (why, is_ready) in [(Ok(()), true), (Err("20-db has no first line".to_owned()), false)]
         {
@@ -125,7 +143,7 @@ mod tests {
         let (executor, _) = ipc::channel::<ToExecutor, ToElector>(ours).expect("a channel");
         // The task that writes the queue does not run before this test waits.
         while executor.send_if_idle(ToExecutor::MaySleep) {}
-        let (_reports, mut reporter) = reports(latest, executor);
+        let (_reports, mut reporter) = reports(latest, executor, HistoryFile::default());
         reporter.report(clock::now(), &picture);
         assert!(reporter.line.0.is_empty(), "the executor never got it");
     }

@@ -52,10 +52,14 @@ impl Storage {
                     Ok(write) => dir.carry_out(write),
                     // Checks regularly, so that a disk that is mounted late is noticed before a
                     // vote depends on it.
-                    Err(RecvTimeoutError::Timeout) => match dir.place.replaced() {
-                        Some(why) => StorageEvent::Replaced(why),
-                        None => continue,
-                    },
+                    Err(RecvTimeoutError::Timeout) => {
+                        let Some(why) = dir.place.replaced() else {
+                            // Only at rest, so that it does not delay a failover.
+                            dir.write_history();
+                            continue;
+                        };
+                        StorageEvent::Replaced(why)
+                    }
                     Err(RecvTimeoutError::Disconnected) => return,
                 };
                 if events.send(event).is_err() {

@@ -3,8 +3,8 @@
 
 use control::history::History;
 use control::interface::Resign;
-use control::model::Level;
 use control::model::Presence::{self, Connected, Left, Lost};
+use control::model::{Level, ReportedBoss};
 use harness::{Acting, Bed, until};
 
 use crate::hooks_under_fire::wrote;
@@ -66,6 +66,66 @@ fn all_members_report_a_connection_that_is_missing_between_two_followers() {
         });
     }
     bed.judge(Some(&boss));
+}
+
+#[test]
+fn a_member_that_is_cut_off_from_the_boss_only_names_the_same_boss_and_level_as_the_others() {
+    let mut bed = Bed::start(&three());
+    let boss = bed.boss();
+    let [cut_off, other] = others(&boss);
+    bed.set_cut(boss.index, cut_off, true);
+    bed.set_cut(cut_off, boss.index, true);
+    let wanted =
+        ReportedBoss { node: boss.name.clone(), epoch: boss.epoch, by: bed_name(other).to_owned() };
+    bed.until("all say DEGRADED", |seen| {
+        let level = |index: usize| Some(seen[index].status()?.posture.level);
+        let is_reported = seen[cut_off].status()?.reported_boss.as_ref() == Some(&wanted);
+        (is_reported && (0..3).all(|index| level(index) == Some(Level::Degraded))).then_some(())
+    });
+    // Without that member, nothing is known.
+    bed.set_cut(other, cut_off, true);
+    bed.set_cut(cut_off, other, true);
+    bed.until("it knows no boss", |seen| {
+        let status = seen[cut_off].status()?;
+        (status.reported_boss.is_none() && status.posture.level == Level::Unsafe).then_some(())
+    });
+    bed.judge(Some(&boss));
+}
+
+#[test]
+fn the_history_survives_a_stop_of_all_members() {
+    let mut bed = Bed::start(&three());
+    let first = bed.boss();
+    bed.agree_on(&first);
+    bed.host_dies(first.index);
+    all_say(&mut bed, first.index, Lost);
+    let (next, survivors) = (bed.boss(), others(&first));
+    let lost = format!("{} was lost", first.name);
+    let history = |bed: &Bed| -> Option<History> {
+        serde_json::from_value(bed.client(survivors[0]).history().ok()?).ok()
+    };
+    until("the history is saved", || {
+        let file = bed.node(survivors[0]).dir.join("state/history.json");
+        let text = std::fs::read_to_string(file).ok()?;
+        (text.contains(&lost) && text.contains(&format!("\"epoch\":{}", next.epoch))).then_some(())
+    });
+    let before = history(&bed).expect("it answers");
+    for index in survivors {
+        bed.host_dies(index);
+    }
+    // It has no other member to learn from.
+    bed.start_node(survivors[0]).expect("started");
+    bed.until("it answers", |seen| seen[survivors[0]].status().map(drop));
+    let after = history(&bed).expect("it answers");
+    let [latest, earlier] = [0, 1].map(|at| (&before.entries[at], &after.entries[at]));
+    assert!(earlier.0.acted_ms.is_some() && latest.0.seen_s.is_some(), "{before:?}");
+    assert_eq!(earlier.0, earlier.1);
+    assert_eq!(
+        (latest.1.seen_s, latest.1.acted_ms),
+        (latest.0.seen_s, None),
+        "its end was not seen"
+    );
+    assert!(after.members.iter().any(|change| change.text == lost), "{after:?}");
 }
 
 #[test]

@@ -48,6 +48,9 @@ pub(super) fn headline(view: &View<'_>) -> String {
     if is_old(view) {
         return format!("{node} does not know which server is boss");
     }
+    if let Some(reported) = &status.reported_boss {
+        return format!("{} is boss, as {} reports", reported.node, reported.by);
+    }
     match boss(view) {
         Some((boss, Phase::Boss)) => format!("{boss} is boss"),
         Some((boss, Phase::Idle | Phase::Waiting | Phase::Promoting)) => {

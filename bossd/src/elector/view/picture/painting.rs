@@ -28,6 +28,8 @@ const VERSION: &str = env!("CARGO_PKG_VERSION");
 
 /// If the boss changes in order, the next one acts within this time.
 const MOVES: Span = Span::from_secs(5);
+/// If the others have lost the boss too, they report that within this time.
+const LOSS_REPORTED: Span = Span::from_millis(700);
 /// The number of bosses in the status.
 const HISTORY: usize = 10;
 
@@ -60,6 +62,7 @@ impl Background {
                 connected: count(connected),
             },
             boss: boss(snapshot, self.chronicle.acts_for(now)),
+            reported_boss: self.reported_boss(now, snapshot, links),
             this: self.this_node(snapshot, &members),
             moving: is_moving(snapshot, self.chronicle.without(now)),
             // The posture has the advice for two voters.
@@ -108,6 +111,27 @@ impl Background {
         status
     }
 
+    /// Returns the boss that a connected member follows, if this node is cut off from it.
+    fn reported_boss(
+        &self,
+        now: Moment,
+        snapshot: &Snapshot,
+        links: &[LinkStatus],
+    ) -> Option<model::ReportedBoss> {
+        if snapshot.leader.is_some() || boss(snapshot, None).is_some() {
+            return None;
+        }
+        let reports = snapshot.state.members.iter().filter_map(|(by, _)| {
+            let (epoch, node) = self.healths.of(by)?.boss.clone()?;
+            Some(model::ReportedBoss { node, epoch, by: by.to_string() })
+        });
+        let latest = reports.max_by_key(|report| report.epoch)?;
+        let link = links.iter().find(|link| link.peer == latest.node)?;
+        let is_cut_off = !link.connected && link.since.elapsed(now) >= LOSS_REPORTED;
+        let is_current = snapshot.state.history.last().is_none_or(|it| it.epoch.0 <= latest.epoch);
+        (is_cut_off && is_current).then_some(latest)
+    }
+
     /// Returns the keys in which cluster.toml differs from the cluster.
     fn file_differs(&self, snapshot: &Snapshot) -> Vec<String> {
         let (state, me) = (&snapshot.state, &snapshot.me);
@@ -150,6 +174,7 @@ impl Background {
             addresses: self.address_alarms(now, snapshot),
             score: snapshot.facts.health.score,
             observers: self.told_observers(),
+            boss: snapshot.boss.as_ref().map(|(node, epoch)| (epoch.0, node.to_string())),
         }
     }
 

@@ -2,7 +2,9 @@
 //! that are out of service.
 
 use control::model::Level::{Degraded, Unsafe};
-use control::model::{Drained, HeldOff, Kind, Level, Member, Paused, Phase, Presence, Status};
+use control::model::{
+    Drained, HeldOff, Kind, Level, Member, Paused, Phase, Presence, ReportedBoss, Status,
+};
 use election::Span;
 
 use super::alarms::{not_ready, still_active};
@@ -54,6 +56,15 @@ pub(super) fn quorum(status: &Status, found: &mut Reasons) {
 
 pub(super) fn boss(status: &Status, found: &mut Reasons) {
     let Some(boss) = &status.boss else {
+        if let Some(ReportedBoss { node, by, .. }) = &status.reported_boss {
+            let text = format!(
+                "{} has no connection to the boss {node}, but {by} has: check the network and the \
+                 firewalls between them",
+                status.node
+            );
+            found.push((Degraded, text));
+            return;
+        }
         if status.moving {
             let text = "the boss moves: the previous one has demoted, and the next one starts";
             found.push((Degraded, text.to_owned()));
