@@ -1,8 +1,9 @@
 //! Predicts what would happen if the boss died now: which node would take over, and how soon.
 
+use control::model::Member;
 use election::{Timing, WhenAllFail};
 
-use super::ExplainedNode;
+use super::{ExplainedNode, store_grounds};
 
 pub(super) fn if_lost(about: &ExplainedNode<'_>) -> String {
     let status = about.status;
@@ -14,10 +15,13 @@ pub(super) fn if_lost(about: &ExplainedNode<'_>) -> String {
     if about.snapshot.state.paused.is_some() {
         return format!("{if_it_died}, no node would become boss: the cluster is paused");
     }
-    let left = status
-        .members
-        .iter()
-        .filter(|member| member.votes_now() && Some(member.name.as_str()) != boss);
+    if let Some(text) = boss.and_then(|boss| store_grounds::prospect(about, boss)) {
+        return format!("{if_it_died}, {text}");
+    }
+    // The successor needs the store, and this node's own view of it does not count.
+    let votes = |member: &Member| member.votes_now() || (boss.is_some() && member.store.is_some());
+    let left =
+        status.members.iter().filter(|member| votes(member) && Some(member.name.as_str()) != boss);
     let (left, needed) = (left.count(), status.quorum.needed as usize);
     if left < needed {
         return format!(

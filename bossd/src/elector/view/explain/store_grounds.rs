@@ -6,6 +6,7 @@ use control::model::{StorePromise, StoreStatus};
 use election::Span;
 
 use super::{ExplainedNode, ground};
+use crate::elector::view::posture::has_store_vote;
 use crate::elector::view::store_status;
 
 /// Returns the reasons: why the node has no vote of the record, or that it leads by it.
@@ -43,10 +44,28 @@ fn promise(about: &ExplainedNode<'_>, tie: &str, store: &StoreStatus) -> Option<
     waits.then(|| ground(About::Promise, "N2", Some(false), text))
 }
 
+/// Returns what the other server could do without the boss, if the store delays or prevents a failover.
+pub(super) fn prospect(about: &ExplainedNode<'_>, boss: &str) -> Option<String> {
+    let status = about.status;
+    let (tie, store) = store_status::of(status)?;
+    let mut servers = status.members.iter().filter(|it| it.voter && it.store.is_none());
+    let other = servers.find(|it| it.name != boss)?;
+    let (name, tie) = (&other.name, &tie.name);
+    if store.in_use && !other.connected {
+        let promise = about.snapshot.state.timing.record_promise();
+        return Some(format!(
+            "{name} could take over only if it runs and reaches {tie}, when the promise of \
+             {promise} there is over"
+        ));
+    }
+    let is_unusable = other.connected && !has_store_vote(status, name);
+    is_unusable.then(|| format!("no node could become boss: {name} cannot use {tie}"))
+}
+
 #[cfg(test)]
 mod tests {
     use control::explanation::Explanation;
-    use control::model::Status;
+    use control::model::{Alarm, Level, Status};
     use election::Moment;
 
     use super::*;
@@ -81,6 +100,34 @@ mod tests {
         assert_eq!(told(&beta(promise("alpha", 0)), "N2"), None, "it is over");
         let own = StoreStatus { in_use: true, ..promise("beta", 7_000) };
         assert_eq!(told(&beta(own), "N5").expect("told").0, Some(true));
+    }
+
+    /// Returns beta's prediction. Beta is the boss, alpha could follow it, and gamma is a store.
+    fn if_beta_died(change: impl FnOnce(&mut Status)) -> String {
+        let mut picture = beta_follows_alpha();
+        let status: &mut Status = picture.status_mut();
+        status.boss.as_mut().expect("alpha").node = "beta".to_owned();
+        status.alarms.clear();
+        for member in &mut status.members {
+            (member.connected, member.drained, member.held_off) = (true, None, None);
+        }
+        status.members[2].store = Some(StoreStatus::default());
+        change(status);
+        explain(&picture, Moment::default(), "beta").expect("a member").if_lost
+    }
+
+    #[test]
+    fn the_prediction_depends_on_whether_the_successor_can_use_the_store() {
+        let own_trouble = if_beta_died(|status| status.members[2].connected = false);
+        assert!(own_trouble.contains("alpha would take over"), "{own_trouble}");
+        let text = "alpha cannot use gamma: 403".to_owned();
+        let told = if_beta_died(|it| it.alarms.push(Alarm { level: Level::Degraded, text }));
+        assert_eq!(told, "if beta died now, no node could become boss: alpha cannot use gamma");
+        let cut = if_beta_died(|status| {
+            status.members[0].connected = false;
+            status.members[2].store = Some(StoreStatus { in_use: true, ..StoreStatus::default() });
+        });
+        assert!(cut.contains("alpha could take over only if it runs and reaches gamma"), "{cut}");
     }
 
     #[test]

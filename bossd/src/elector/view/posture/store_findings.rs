@@ -28,6 +28,17 @@ pub(super) fn unusable(status: &Status) -> Option<(Level, String)> {
     Some((Degraded, format!("{node} cannot use {tie}: {trouble}{effect}")))
 }
 
+/// Returns whether a server has the vote of the store, as far as that server has told.
+pub(in crate::elector::view) fn has_store_vote(status: &Status, server: &str) -> bool {
+    let Some((tie, _)) = of(status) else { return false };
+    if server == status.node {
+        return tie.votes_now();
+    }
+    let (unusable, broken) =
+        (format!("{server} cannot use {}: ", tie.name), format!("{} broke its word: ", tie.name));
+    !status.alarms.iter().any(|it| it.text.starts_with(&unusable) || it.text.starts_with(&broken))
+}
+
 /// Reports that this node leads only by the store, and that the store is slow. The texts have no
 /// ages, because each change of a text is sent to the clients that listen.
 pub(super) fn in_use(status: &Status, found: &mut Vec<(Level, String)>) {
