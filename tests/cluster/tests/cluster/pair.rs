@@ -30,17 +30,20 @@ pub(crate) fn prepare(address: &str) -> Bed {
 fn start() -> (StoreServer, Bed, Acting) {
     let store = StoreServer::start();
     let mut bed = prepare(&store.address("web"));
-    with_credentials(&bed);
+    with_s3_keys(&bed);
     bed.start_all().expect("started");
     let boss = ready(&mut bed);
     (store, bed, boss)
 }
 
-fn with_credentials(bed: &Bed) {
-    let text = format!("aws_access_key_id = boss\naws_secret_access_key = {SECRET}\n");
+fn with_s3_keys(bed: &Bed) {
+    with_credentials(bed, &format!("aws_access_key_id = boss\naws_secret_access_key = {SECRET}\n"));
+}
+
+pub(crate) fn with_credentials(bed: &Bed, text: &str) {
     for index in 0..bed.size() {
         let file = bed.node(index).dir.join("store.key");
-        fs::write(&file, &text).expect("our own directory");
+        fs::write(&file, text).expect("our own directory");
         fs::set_permissions(&file, Permissions::from_mode(0o600)).expect("our own file");
     }
 }
@@ -83,7 +86,7 @@ fn are_secret(bed: &mut Bed) {
 fn two_servers_start_together_and_then_each_can_lose_the_other() {
     let store = StoreServer::start();
     let mut bed = prepare(&store.address("web"));
-    with_credentials(&bed);
+    with_s3_keys(&bed);
     bed.start_node(0).expect("started");
     // It reads the record again each time it asks for votes.
     bed.until("a server that has asked for votes several times", |seen| {

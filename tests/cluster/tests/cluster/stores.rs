@@ -13,7 +13,7 @@ use store::{Client, Credentials, Failure, Kind, Object, Place, Store, Swap};
 use tempfile::TempDir;
 
 use crate::keepalived::write_script;
-use crate::pair::{prepare, ready};
+use crate::pair::{prepare, ready, with_credentials};
 use crate::steps::renewals;
 
 /// A running store with its data. Dropping this ends it.
@@ -90,6 +90,20 @@ fn keeps_its_word(directory: &Path, address: &str, credentials: Option<&str>) {
     assert!(output.status.success() && said.contains("can be a witness"), "{said}");
 }
 
+/// Lets the boss of two servers die. The other one must take over and stay boss by the store.
+fn serves_a_failover(address: &str, credentials: Option<&str>) {
+    let mut bed = prepare(address);
+    if let Some(text) = credentials {
+        with_credentials(&bed, text);
+    }
+    bed.start_all().expect("started");
+    let first = ready(&mut bed);
+    bed.host_dies(first.index);
+    let second = bed.boss_after(&first);
+    renewals(&mut bed, &second, 20);
+    bed.judge(Some(&second));
+}
+
 #[test]
 fn a_record_can_be_in_etcd() {
     let Some(etcd) = program("etcd") else { return };
@@ -110,14 +124,7 @@ fn a_record_can_be_in_etcd() {
     answers(client, "GET", "/health", 200);
     let address = format!("etcd:http://{client}/boss/web");
     keeps_its_word(etcd.path(), &address, None);
-
-    let mut bed = prepare(&address);
-    bed.start_all().expect("started");
-    let first = ready(&mut bed);
-    bed.host_dies(first.index);
-    let second = bed.boss_after(&first);
-    renewals(&mut bed, &second, 20);
-    bed.judge(Some(&second));
+    serves_a_failover(&address, None);
 }
 
 #[test]
@@ -137,7 +144,9 @@ fn a_record_can_be_in_azure() {
         Command::new("python3").arg(script).args([host.as_str(), "boss", KEY, "witness"]).status();
     assert!(created.expect("Python").success(), "there is no container");
     let address = format!("azure:http://{address}/boss/witness/web");
-    keeps_its_word(azurite.path(), &address, Some(&format!("account-key = {KEY}\n")));
+    let credentials = format!("account-key = {KEY}\n");
+    keeps_its_word(azurite.path(), &address, Some(&credentials));
+    serves_a_failover(&address, Some(&credentials));
 }
 
 /// With the program that is an example of the manual.

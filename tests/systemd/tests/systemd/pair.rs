@@ -110,6 +110,16 @@ fn the_other_of_two_servers_acts_soon_after_the_boss_has_lost_its_power() {
 fn the_boss_of_two_servers_stays_if_a_link_or_the_store_is_lost() {
     let Some((tree, packages)) = possible() else { return };
     let (store, mut site) = prepare(&tree, &packages);
+    // Here the keys are credentials of the unit.
+    site.at_once(|machine| {
+        machine.done(
+            "mkdir -p /etc/systemd/system/bossd.service.d
+             mv /etc/boss/store.key /root/store.key
+             printf '[Service]\\nLoadCredential=store.key:/root/store.key\\n' \
+                 >/etc/systemd/system/bossd.service.d/key.conf
+             systemctl daemon-reload",
+        );
+    });
     site.start_all();
     let boss = ready(&site);
     store.set_link(false).expect("our own link");
