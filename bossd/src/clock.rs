@@ -6,6 +6,7 @@
 
 use std::io;
 use std::os::fd::{AsFd, AsRawFd, RawFd};
+use std::task::{Context, Poll, ready};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use election::{Moment, Span};
@@ -77,15 +78,26 @@ impl AlarmTimer {
     /// Waits until the timer fires. Safe to cancel: the event is kept.
     pub async fn fired(&self) -> io::Result<()> {
         loop {
-            let mut ready = self.timer.readable().await?;
-            let mut count = [0_u8; 8];
-            match nix::unistd::read(self.timer.get_ref().0.as_fd(), &mut count) {
-                Ok(_) => return Ok(()),
-                Err(nix::errno::Errno::EAGAIN) => ready.clear_ready(),
-                Err(error) => return Err(error.into()),
+            if let Ok(read) = self.timer.readable().await?.try_io(read_count) {
+                return read;
             }
         }
     }
+
+    /// The same for a future that is written by hand.
+    pub fn poll_fired(&self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        loop {
+            if let Ok(read) = ready!(self.timer.poll_read_ready(context))?.try_io(read_count) {
+                return Poll::Ready(read);
+            }
+        }
+    }
+}
+
+/// Takes the event of a timer that has fired.
+fn read_count(timer: &AsyncFd<Timer>) -> io::Result<()> {
+    nix::unistd::read(timer.get_ref().0.as_fd(), &mut [0_u8; 8])?;
+    Ok(())
 }
 
 /// Waits for `span` on BOOTTIME. For pauses on which no safety property depends.

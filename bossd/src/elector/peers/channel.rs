@@ -6,18 +6,23 @@ use std::sync::Arc;
 
 use election::Span;
 use quinn::Connection;
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 
+use super::acks::USUAL_ACK_DELAY;
 use super::frame::{self, Frame, FrameError, MAX_FRAME};
+use super::hello::LATE_ACKS;
 use super::setback::{MALFORMED, SURPLUS};
 use super::shared::PeerLayer;
 use super::state::{PeerState, WriterMode};
+use super::wire::kind;
 use super::{PeerEvent, wait};
 
 /// A connection, with what is needed to carry its frames.
 pub(super) struct Channel {
     pub(super) connection: Connection,
     pub(super) incarnation: u128,
+    /// The features in the peer's Hello.
+    pub(super) features: u64,
     pub(super) peer: Arc<PeerState>,
     pub(super) shared: Arc<PeerLayer>,
 }
@@ -25,15 +30,18 @@ pub(super) struct Channel {
 impl Channel {
     /// Runs until the connection is no longer needed, and returns the reason.
     pub(super) async fn carry(self, mode: watch::Receiver<WriterMode>) -> String {
+        let written = Notify::new();
         // The stream is read to its end even after the connection was closed, so only an invalid
         // datagram may end this early.
         let both = async {
-            tokio::try_join!(self.read_stream(), self.write_stream(mode.clone())).map(|_| ())
+            tokio::try_join!(self.read_stream(), self.write_stream(mode.clone(), &written))
+                .map(|_| ())
         };
         let outcome = tokio::select! {
             outcome = both => outcome,
             () = drained_too_long(mode.clone()) => Ok(()),
             Err(error) = self.read_datagrams() => Err(error),
+            never = self.probe(&written) => match never {},
         };
         let peer = &self.peer.name;
         if let Err(error) = outcome {
@@ -66,9 +74,26 @@ impl Channel {
     /// Forwards datagrams. Returns only if one is invalid.
     async fn read_datagrams(&self) -> Result<Infallible, FrameError> {
         while let Ok(bytes) = self.connection.read_datagram().await {
-            self.forward(Frame::from_datagram(&bytes)?).await;
+            let frame = Frame::from_datagram(&bytes)?;
+            if frame.kind != kind::PROBE {
+                self.forward(frame).await;
+            }
         }
         std::future::pending().await
+    }
+
+    /// Sends a datagram shortly after each write to the stream. The peer acknowledges a second packet
+    /// at once, so QUIC repeats a lost frame as early as without [`super::acks`].
+    async fn probe(&self, written: &Notify) -> Infallible {
+        let probe = Frame::new(kind::PROBE, Vec::new()).to_datagram().expect("it has no body");
+        loop {
+            written.notified().await;
+            if self.features & LATE_ACKS != 0 {
+                tokio::time::sleep(USUAL_ACK_DELAY).await;
+                // The connection may have ended.
+                let _ = self.connection.send_datagram(probe.clone().into());
+            }
+        }
     }
 
     async fn forward(&self, frame: Frame) {
@@ -77,7 +102,11 @@ impl Channel {
     }
 
     /// Sends queued frames until `mode` changes or the connection ends.
-    async fn write_stream(&self, mut mode: watch::Receiver<WriterMode>) -> Result<(), FrameError> {
+    async fn write_stream(
+        &self,
+        mut mode: watch::Receiver<WriterMode>,
+        written: &Notify,
+    ) -> Result<(), FrameError> {
         let Ok(mut stream) = self.connection.open_uni().await else { return Ok(()) };
         let last = loop {
             let bytes = tokio::select! {
@@ -89,6 +118,7 @@ impl Channel {
             if stream.write_all(&bytes).await.is_err() {
                 return Ok(());
             }
+            written.notify_one();
         };
         while last == WriterMode::Flush
             && let Some(bytes) = self.peer.next_now()
@@ -98,6 +128,7 @@ impl Channel {
             }
         }
         let _ = stream.finish();
+        written.notify_one();
         // Returns when the peer has acknowledged everything, or when the connection has ended.
         let _ = stream.stopped().await;
         if last == WriterMode::Flush {

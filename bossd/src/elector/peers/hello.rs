@@ -237,6 +237,8 @@ pub const MESSAGES: u64 = 64;
 /// A bit of [`Hello::features`]: the sender has no cluster state, and would found a cluster with all
 /// voters that it knows (PROTOCOL.md M8). Earlier versions send the bit 16, also with a cluster state.
 pub const FOUNDS: u64 = 128;
+/// A bit of [`Hello::features`]: the sender acknowledges packets late, and understands the kind PROBE.
+pub const LATE_ACKS: u64 = 256;
 /// An extension in [`Hello::extensions`]: the other ids of the sender's cluster, 16 bytes each.
 pub const OTHER_IDS: u16 = 1;
 /// An extension in [`Hello::extensions`]: the digest of the settings in the sender's copy, if it has
@@ -334,7 +336,8 @@ pub(super) mod tests {
         const NO_VOTE: u64 = 16;
         // This was the digest of the cluster's present settings.
         const SETTINGS: u16 = 2;
-        let known = SHADOW | REPORTS | MEMBERS | AUTHORITY | RENEWAL | MESSAGES | FOUNDS;
+        let known =
+            SHADOW | REPORTS | MEMBERS | AUTHORITY | RENEWAL | MESSAGES | FOUNDS | LATE_ACKS;
         assert_eq!(known & NO_VOTE, 0);
         assert!(![OTHER_IDS, COPY, RELEASE].contains(&SETTINGS));
     }

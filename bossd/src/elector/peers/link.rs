@@ -230,6 +230,7 @@ impl PeerLink {
         let channel = Channel {
             connection: new.connection,
             incarnation: new.incarnation,
+            features: new.features,
             peer: Arc::clone(&self.peer),
             shared: Arc::clone(&self.shared),
         };

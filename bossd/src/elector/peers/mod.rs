@@ -10,6 +10,7 @@
 //! All tasks run on the caller's runtime. Sending never waits.
 
 mod accept;
+mod acks;
 pub mod agreement;
 mod backoff;
 mod channel;
@@ -324,8 +325,8 @@ impl Peers {
         self.shared.endpoint.local_addr()
     }
 
-    /// Sends what is queued, tells the peers the reason and ends. This takes at most two times 300
-    /// ms, even if the peers do not answer.
+    /// Sends what is queued, tells the peers the reason and ends. This takes at most 400 ms, even if
+    /// the peers do not answer.
     pub async fn close(mut self, reason: &str) {
         let roster = self.shared.roster();
         let flushing: Vec<_> = roster.peers.values().filter(|peer| peer.state.flush()).collect();
@@ -347,7 +348,7 @@ impl Peers {
         self.tasks.shutdown().await;
         tokio::select! {
             () = self.shared.endpoint.wait_idle() => {}
-            () = wait(CLOSE_LIMIT) => {}
+            () = wait(REPEAT_CLOSE) => {}
         }
     }
 }
@@ -396,3 +397,5 @@ fn random() -> u64 {
 const INTRODUCTION_LIMIT: Span = Span::from_secs(2);
 /// The limit for each of the two waits when closing.
 const CLOSE_LIMIT: Span = Span::from_millis(300);
+/// How long a closed connection repeats its reason for a peer that has not received it.
+const REPEAT_CLOSE: Span = Span::from_millis(100);

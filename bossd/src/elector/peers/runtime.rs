@@ -1,23 +1,29 @@
 //! The runtime below QUIC: tokio, with timers that wake the thread only when they are due. QUIC moves
-//! the timer of a connection several times for each packet. Tokio leaves a timer that is moved to a
-//! later time where it was, and the thread then wakes at both times.
+//! the timer of a connection several times for each packet. With tokio's own timers, the thread wakes
+//! up for many of these moves, and once more before a timer that is 64 ms or more away.
 
 use std::io;
 use std::net::UdpSocket;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
-use std::time::Instant;
+use std::task::{Context, Poll, ready};
+use std::time::{Duration, Instant};
 
+use election::Span;
 use quinn::{AsyncTimer, AsyncUdpSocket, Runtime, TokioRuntime};
-use tokio::time::{Sleep, sleep_until};
+
+use crate::clock::{self, AlarmTimer};
 
 #[derive(Debug)]
 pub(super) struct QuicRuntime;
 
 impl Runtime for QuicRuntime {
     fn new_timer(&self, at: Instant) -> Pin<Box<dyn AsyncTimer>> {
-        Box::pin(QuicTimer(Box::pin(sleep_until(at.into()))))
+        match AlarmTimer::new() {
+            Ok(alarm) => Box::pin(QuicTimer { alarm, due: at, armed: None }),
+            // No descriptor is left.
+            Err(_) => TokioRuntime.new_timer(at),
+        }
     }
 
     fn spawn(&self, future: Pin<Box<dyn Future<Output = ()> + Send>>) {
@@ -34,30 +40,45 @@ impl Runtime for QuicRuntime {
 }
 
 #[derive(Debug)]
-struct QuicTimer(Pin<Box<Sleep>>);
+struct QuicTimer {
+    alarm: AlarmTimer,
+    due: Instant,
+    /// When `alarm` fires; `None` if it is not set.
+    armed: Option<Instant>,
+}
 
 impl AsyncTimer for QuicTimer {
     fn reset(mut self: Pin<&mut Self>, at: Instant) {
-        // This drops the old timer, so nothing of it is left in the runtime.
-        self.0.set(sleep_until(at.into()));
+        self.due = at;
     }
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
-        // Not as a method: quinn's trait has one of the same name.
-        Future::poll(self.0.as_mut(), context)
+        loop {
+            let (now, due) = (Instant::now(), self.due);
+            if now >= due {
+                return Poll::Ready(());
+            }
+            if !self.armed.is_some_and(|armed| armed <= due && due - armed <= EARLY) {
+                let left = Span::from_nanos(u64::try_from((due - now).as_nanos()).unwrap_or(0));
+                self.alarm.set(clock::now().plus(left)).expect("the time is valid");
+                self.armed = Some(due);
+            }
+            ready!(self.alarm.poll_fired(context)).expect("a timer can be read");
+            self.armed = None;
+        }
     }
 }
+
+/// A timer that fires this much too early is not set anew. QUIC moves it by about this time between
+/// receiving a packet and sending the answer.
+const EARLY: Duration = Duration::from_millis(5);
 
 #[cfg(test)]
 pub(super) mod tests {
     use std::future::poll_fn;
     use std::sync::atomic::{AtomicUsize, Ordering};
-    use std::time::Duration;
-
-    use election::Span;
 
     use super::*;
-    use crate::clock;
 
     /// Does some work on a runtime of its own, and returns how often its thread waited meanwhile.
     pub(in crate::elector::peers) fn waits(work: impl Future<Output = ()>) -> usize {

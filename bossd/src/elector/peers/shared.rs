@@ -66,7 +66,8 @@ impl PeerLayer {
         let copy = copy.map(|copy| (hello::COPY, agreement::settings_digest(copy).to_vec()));
         let release = (hello::RELEASE, env!("CARGO_PKG_VERSION").as_bytes().to_vec());
         let extensions = hello::other_ids(&ids[1..]).into_iter().chain(copy).chain([release]);
-        let knows = hello::REPORTS | hello::MEMBERS | hello::RENEWAL | hello::MESSAGES;
+        let knows =
+            hello::REPORTS | hello::MEMBERS | hello::RENEWAL | hello::MESSAGES | hello::LATE_ACKS;
         Hello {
             cluster_id: ids[0],
             node: self.settings.me.clone(),

@@ -1,5 +1,6 @@
 //! Tests the peer layer over the loopback interface.
 
+mod acks;
 mod admission;
 pub(super) mod bench;
 mod certificates;
@@ -92,7 +93,7 @@ async fn a_member_gets_only_the_kinds_that_its_hello_has_announced() {
     let first_release =
         Raw::dial(free_address(), &material, settings.listen, "alpha.web.boss").await;
     let welcome = first_release.introduce(&settings, "beta").await;
-    assert_eq!(welcome.features, REPORTS | MEMBERS | RENEWAL | MESSAGES);
+    assert_eq!(welcome.features, REPORTS | MEMBERS | RENEWAL | MESSAGES | hello::LATE_ACKS);
     alpha.connected("beta").await;
     for kind in [kind::HEALTH, kind::SIGHTS, kind::CERTIFICATE] {
         alpha.peers.send("beta", &Frame::new(kind, vec![1])).expect("short");

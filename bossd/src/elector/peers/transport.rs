@@ -11,6 +11,7 @@ use quinn::{ClientConfig, Endpoint, EndpointConfig, ServerConfig, TransportConfi
 use quinn_proto::HashedConnectionIdGenerator;
 use ring::hmac;
 
+use super::acks::{self, LateAcks};
 use super::frame::MAX_FRAME;
 use super::runtime::QuicRuntime;
 use super::socket::Socket;
@@ -47,7 +48,7 @@ pub(super) fn server(tls: &Tls) -> ServerConfig {
 
 /// The same with another TLS configuration.
 pub(super) fn server_with(crypto: Arc<QuicServerConfig>) -> ServerConfig {
-    let mut server = ServerConfig::with_crypto(crypto);
+    let mut server = ServerConfig::with_crypto(Arc::new(LateAcks(crypto)));
     server
         .transport_config(transport())
         .migration(false)
@@ -59,7 +60,7 @@ pub(super) fn server_with(crypto: Arc<QuicServerConfig>) -> ServerConfig {
 
 /// Returns the configuration for an outgoing connection.
 pub(super) fn client(tls: &Tls) -> ClientConfig {
-    let mut client = ClientConfig::new(Arc::clone(&tls.live().client) as _);
+    let mut client = ClientConfig::new(Arc::new(LateAcks(Arc::clone(&tls.live().client))));
     client.transport_config(transport());
     client
 }
@@ -70,6 +71,7 @@ fn transport() -> Arc<TransportConfig> {
         .max_idle_timeout(Some(IDLE_TIMEOUT.try_into().expect("a second fits")))
         .keep_alive_interval(Some(KEEP_ALIVE))
         .initial_rtt(INITIAL_RTT)
+        .ack_frequency_config(Some(acks::request()))
         .max_concurrent_bidi_streams(STREAMS)
         .max_concurrent_uni_streams(STREAMS)
         .stream_receive_window(WINDOW)

@@ -66,6 +66,8 @@ pub mod kind {
     pub const MEMBER_LIST: u16 = 44;
     /// A message of an operator to all members.
     pub const SAY: u16 = 45;
+    /// A datagram without a body, which only makes QUIC send an acknowledgement.
+    pub const PROBE: u16 = 46;
 }
 
 /// Returns the features that a peer must announce in its Hello to get frames of this kind. The

@@ -147,7 +147,8 @@ fn configurations(tls: &Path) -> anyhow::Result<(ServerConfig, ClientConfig)> {
     Ok((server, client))
 }
 
-/// The transport settings of bossd that affect traffic and memory.
+/// The transport settings of bossd that affect traffic and memory. Acknowledgements and timers are
+/// quinn's own.
 fn transport() -> anyhow::Result<Arc<TransportConfig>> {
     let mut transport = TransportConfig::default();
     transport

@@ -148,7 +148,8 @@ async fn another_incarnation_does_not_take_the_place_of_the_one_that_the_cluster
     let raw = Raw::dial(free_address(), &material, settings.listen, "alpha.web.boss").await;
     raw.introduce_with(&settings, "beta", 666).await;
     assert_eq!(alpha.connected("beta").await, 666);
-    // The known incarnation then replaces it.
+    // The known incarnation then replaces it. Its closed connection keeps the port for a moment.
+    super::bench::until(|| std::net::UdpSocket::bind(cluster.address("beta")).is_ok()).await;
     let _beta = Node::start(cluster.settings("beta"));
     assert_eq!(alpha.connected("beta").await, incarnation("beta"));
 }
