@@ -23,9 +23,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
 use election::Span;
+use nix::errno::Errno;
 use nix::sys::prctl;
 use nix::sys::signal::{Signal, kill as send, killpg};
-use nix::sys::wait::{WaitPidFlag, waitpid};
+use nix::sys::wait::{Id, WaitPidFlag, WaitStatus, waitid, waitpid};
 use nix::unistd::Pid;
 
 use super::cgroup::ManagerGroups;
@@ -139,7 +140,9 @@ pub async fn kill_leftovers(spared: &Spared) -> Vec<i32> {
 /// Reaps orphans that have ended, each by its own id. The executor calls this when a child has
 /// ended, so that services which hooks left behind do not remain as zombies.
 pub fn reap_adopted(spared: &Spared) {
-    if !adopts() {
+    // One call tells whether any child has ended. The walk below reads a file for each thread.
+    let ended = waitid(Id::All, WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT);
+    if matches!(ended, Ok(WaitStatus::StillAlive) | Err(Errno::ECHILD)) || !adopts() {
         return;
     }
     let tree = ProcessTree::look();
