@@ -97,12 +97,10 @@ fn a_boss_that_is_stopped_hands_over_in_order_first() {
     let after = bed.boss_after(&before);
     assert!(bed.gone(before.index).expect("ended").success());
     assert_ne!(after.name, before.name);
-    let effects = bed.judge(Some(&after));
-    let [.., old, new] = effects.as_slice() else { panic!("two effects: {effects:?}") };
-    let gap_ms = (new.from_ns - old.to_ns.expect("judged")) / 1_000_000;
-    // After the loss of a host this takes at least the promise and the fence window: 1.1 s with
-    // profile `lan`.
-    assert!(gap_ms < 700, "{gap_ms} ms from the end of the demote to the next promote");
+    bed.judge(Some(&after));
+    // After the loss of a host, it would have waited for the fence window.
+    let became = bed.logged(after.index, &format!("became boss, epoch {}", after.epoch));
+    assert!(became.contains("no node had effects"), "{became}");
 }
 
 #[test]

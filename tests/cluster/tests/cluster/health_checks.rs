@@ -72,11 +72,11 @@ fn a_boss_whose_check_fails_hands_over_at_once_and_the_check_is_named() {
     set_ill(&bed, first.index, "no reply from the database");
     let second = bed.boss_after(&first);
     assert_ne!(second.index, first.index);
-    let effects = bed.judge(Some(&second));
-    let [.., old, new] = effects.as_slice() else { panic!("two effects: {effects:?}") };
-    let gap_ms = (new.from_ns - old.to_ns.expect("judged")) / 1_000_000;
-    // A fence window alone has 400 ms.
-    assert!(gap_ms < 400, "{gap_ms} ms from the end of the demote to the next promote");
+    bed.judge(Some(&second));
+    // It has waited for no promise and no fence window.
+    bed.logged(second.index, &format!("became leader of term {} by handover", second.epoch));
+    let became = bed.logged(second.index, &format!("became boss, epoch {}", second.epoch));
+    assert!(became.contains("no node had effects"), "{became}");
 
     all_see(&mut bed, &first.name, CheckState::Failing, "no reply from the database");
     bed.until("the old boss says why it cannot be boss", |seen| {
