@@ -311,6 +311,7 @@ fn standing(status: &Status, member: &Member) -> &'static str {
     let boss = status.boss.as_ref().filter(|boss| boss.node == member.name);
     match boss {
         Some(boss) if boss.phase != Phase::Idle => phase_name(boss.phase),
+        _ if status.reported_boss.as_ref().is_some_and(|boss| boss.node == member.name) => "boss",
         _ if member.leader => "leader",
         _ if member.name == status.node => standing_name(status.this.standing),
         _ if member.connected => "follower",

@@ -8,11 +8,7 @@ use super::page::{Page, columns, duration, wall_clock};
 /// Formats the newest `last` epochs and as many changes of members, or all of them.
 pub fn history(history: &History, last: Option<usize>) -> String {
     let mut page = Page::new(false);
-    let since = wall_clock(history.looks_since_s);
-    page.item(
-        "cluster",
-        &format!("{}, times as seen by {} since {since}", history.cluster, history.node),
-    );
+    page.item("cluster", &format!("{}, times as seen by {}", history.cluster, history.node));
     page.blank();
     let last = last.unwrap_or(usize::MAX);
     if history.entries.is_empty() {

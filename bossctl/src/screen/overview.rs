@@ -33,7 +33,7 @@ pub(crate) struct Overview {
 impl Overview {
     /// `since` is the time at which the boss began to act, if that is known.
     pub(crate) fn of(status: &Status, since: Option<&str>) -> Self {
-        let mut facts = vec![boss(status.boss.as_ref(), since)];
+        let mut facts = vec![boss(status, since)];
         if status.paused.is_some() {
             facts.push("PAUSED".to_owned());
         }
@@ -140,8 +140,11 @@ impl Overview {
     }
 }
 
-fn boss(boss: Option<&Boss>, since: Option<&str>) -> String {
-    let Some(Boss { node, epoch, phase, .. }) = boss else { return "no boss".to_owned() };
+fn boss(status: &Status, since: Option<&str>) -> String {
+    if let Some(boss) = &status.reported_boss {
+        return format!("boss {}, as {} reports", boss.node, boss.by);
+    }
+    let Some(Boss { node, epoch, phase, .. }) = &status.boss else { return "no boss".to_owned() };
     if *phase != Phase::Boss {
         return format!("{node} is {}, epoch {epoch}", phase_name(*phase));
     }

@@ -247,7 +247,13 @@ impl Driver {
         loop {
             self.finish_iteration();
             if let Some(status) = self.end {
+                self.pictured = None;
+                self.paint_if_due();
                 self.peers.close(farewell(status)).await;
+                if status == sysexits::OK {
+                    let history = self.pictures.borrow().saved_history();
+                    self.storage.save_history(history).await;
+                }
                 return status;
             }
             let now = clock::now();

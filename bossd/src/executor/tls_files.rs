@@ -80,7 +80,8 @@ pub fn report(config: &Config, elsewhere: bool) -> Result<String, String> {
     if let Some(owner) = owner_beside_root(config).filter(|_| config.may_be_boss()) {
         let path = tls.key.display();
         return Err(format!(
-            "{path} belongs to {owner}, who can read and change it: `chown root:root {path}`"
+            "{path} belongs to {owner}, who can read and change it; for a bossd that runs as \
+             root: `chown root:root {path}`"
         ));
     }
     let facts = found

@@ -218,7 +218,7 @@ kinds! {
     CONFIGURATION_USABLE = "ad17591b8eeb4f9eb5976d7504fee026";
     /// A certificate expires within a month, or has expired.
     CERTIFICATE_ENDS = "681bf9a0fc4f43a58e9f0c91f08580f4";
-    /// A certificate that expired within a month was replaced.
+    /// A certificate that expired within a month was replaced, or renews itself.
     CERTIFICATE_LASTS = "e444fff57d3a443a9b2f000133487b2c";
     /// The certificate of this node was renewed.
     CERTIFICATE_RENEWED = "ba428a3be10d46abbbdf4b29cceb0467";

@@ -19,7 +19,7 @@ pub struct Chronicle {
     /// The wall clock's seconds when the recording began.
     since_s: u64,
     seen: BTreeMap<u64, Seen>,
-    /// What earlier electors of this node have seen.
+    /// The epochs of which earlier electors of this node saw only the beginning.
     saved: Arc<[SavedTimes]>,
     /// Counts the changes of `seen` and `acting`, except for the time that passes.
     revision: u64,
@@ -51,6 +51,8 @@ struct Seen {
     wall_s: u64,
     /// How long it had acted before `first`, as reported by another member.
     earlier: Span,
+    /// How long before `first` it began.
+    began: Span,
     first: Moment,
     last: Moment,
     from_start: bool,
@@ -74,9 +76,20 @@ impl Chronicle {
         }
     }
 
-    /// Sets the times for epochs that neither this elector nor another member has seen.
-    pub(super) fn restore(&mut self, saved: &[SavedTimes]) {
-        self.saved = saved.into();
+    /// Takes over what earlier electors of this node have seen. The epochs whose end they saw are
+    /// passed on to other members.
+    pub(super) fn restore(&mut self, now: Moment, wall_s: u64, saved: &[SavedTimes]) {
+        let sight = |it: &SavedTimes| {
+            Some(Sight {
+                epoch: it.epoch,
+                began_ms: wall_s.saturating_sub(it.seen_s).saturating_mul(1_000),
+                acted_ms: it.acted_ms?,
+                from_start: it.from_start,
+                without_ms: it.without_ms,
+            })
+        };
+        self.learn(now, wall_s, &saved.iter().filter_map(sight).collect::<Vec<_>>());
+        self.saved = saved.iter().filter(|it| it.acted_ms.is_none()).copied().collect();
     }
 
     pub(super) fn revision(&self) -> u64 {
@@ -102,8 +115,9 @@ impl Chronicle {
                 };
                 let is_me = snapshot.boss.as_ref().is_some_and(|(node, _)| *node == snapshot.me);
                 let from_start = self.watches || is_me;
-                let earlier = Span::ZERO;
-                let new = Seen { wall_s, earlier, first: now, last: now, from_start, without_ms };
+                let (earlier, began) = (Span::ZERO, Span::ZERO);
+                let new =
+                    Seen { wall_s, earlier, began, first: now, last: now, from_start, without_ms };
                 // A boss that was not visible for a while keeps its first time.
                 self.seen.entry(epoch).or_insert(new).last = now;
                 self.without = None;
@@ -141,7 +155,7 @@ impl Chronicle {
     pub fn sights(&self, now: Moment) -> Vec<Sight> {
         let sight = |(epoch, seen): (&u64, &Seen)| Sight {
             epoch: *epoch,
-            began_ms: seen.earlier.plus(seen.first.elapsed(now)).as_millis(),
+            began_ms: seen.began.plus(seen.first.elapsed(now)).as_millis(),
             acted_ms: self.acted(now, *epoch, seen).as_millis(),
             from_start: seen.from_start,
             without_ms: seen.without_ms,
@@ -164,6 +178,7 @@ impl Chronicle {
             let seen = Seen {
                 wall_s: wall_s.saturating_sub(sight.began_ms / 1_000),
                 earlier: Span::from_millis(1).times(sight.acted_ms),
+                began: Span::from_millis(1).times(sight.began_ms),
                 first: now,
                 last: now,
                 from_start: sight.from_start,
@@ -359,6 +374,21 @@ mod tests {
         // The other member has nothing to learn from it.
         whole.learn(at(10_500), WALL + 10, &anew.sights(at(1_020)));
         assert_eq!(whole.acts_for(at(10_500)), Some(Span::from_millis(6_000)));
+    }
+
+    #[test]
+    fn times_that_were_saved_or_learned_are_passed_on_unchanged() {
+        let state = state(&[7]);
+        let (acted_ms, without_ms) = (Some(3_000), None);
+        let saved = SavedTimes { epoch: 7, seen_s: WALL, from_start: true, acted_ms, without_ms };
+        let mut restarted = Chronicle::new(WALL + 600);
+        restarted.restore(at(0), WALL + 600, &[saved]);
+        let mut new = Chronicle::new(WALL + 660);
+        new.learn(at(0), WALL + 660, &restarted.sights(at(60_000)));
+        for chronicle in [restarted, new] {
+            let told = chronicle.tell(at(60_000), "web", "beta", &state);
+            assert_eq!(SavedTimes::of(&told.entries[0]), Some(saved));
+        }
     }
 
     #[test]

@@ -26,7 +26,10 @@ pub(crate) fn one_line(status: &Status) -> String {
             format!("{} is being promoted, epoch {}", boss.node, boss.epoch)
         }
         Some(boss) => format!("{} is boss, epoch {}", boss.node, boss.epoch),
-        None => "no boss known".to_owned(),
+        None => status.reported_boss.as_ref().map_or_else(
+            || "no boss known".to_owned(),
+            |boss| format!("{} is boss, as {} reports", boss.node, boss.by),
+        ),
     };
     let Quorum { connected, voters, needed } = &status.quorum;
     let quorum = if connected < needed { "no quorum" } else { "quorum" };

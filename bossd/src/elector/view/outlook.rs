@@ -55,7 +55,7 @@ impl Outlook {
             info!(
                 message_id = journal::CERTIFICATE_LASTS,
                 boss_peer = member,
-                "the certificate of {name} no longer expires soon"
+                "the certificate of {name} was replaced, or renews itself"
             );
         }
         for CertificateEnd { member, text } in self.ends(now, status) {

@@ -106,10 +106,10 @@ impl Picture {
         History { members, ..bosses }
     }
 
-    /// Returns the history for the state directory.
-    pub(super) fn saved_history(&self) -> SavedHistory {
+    /// Returns the text of the history for the state directory.
+    pub(in crate::elector) fn saved_history(&self) -> String {
         let bosses = self.history().entries.iter().filter_map(SavedTimes::of).collect();
-        SavedHistory { bosses, members: self.background.member_log.saved() }
+        SavedHistory { bosses, members: self.background.member_log.saved() }.render()
     }
 
     /// Returns a value that changes when the saved history does.
@@ -360,7 +360,7 @@ impl Background {
 
     /// Continues the history that an earlier elector of this node has saved.
     pub(in crate::elector) fn restore(&mut self, saved: SavedHistory) {
-        self.chronicle.restore(&saved.bosses);
+        self.chronicle.restore(clock::now(), clock::wall_s(), &saved.bosses);
         for (id, change) in saved.members {
             self.member_log.add(id, change);
         }

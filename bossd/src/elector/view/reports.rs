@@ -95,7 +95,7 @@ impl Reporter {
         }
         let revision = picture.history_revision();
         if std::mem::replace(&mut self.saved, revision) != revision {
-            self.history.set(picture.saved_history().render());
+            self.history.set(picture.saved_history());
         }
         self.composed.send_replace(Some(picture.clone()));
     }

@@ -55,6 +55,7 @@ impl StateDir {
     }
 
     fn replace_history(&self, text: &str) -> io::Result<()> {
+        self.place.check()?;
         let temporary = self.path.join(TEMPORARY);
         let mut options = OpenOptions::new();
         options.create(true).truncate(true).write(true).mode(0o600);

@@ -6,8 +6,9 @@ use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
 use election::{Span, Write, Written};
+use tokio::sync::oneshot;
 
-use super::{STATE, StateDir, StatePlace};
+use super::{HistoryFile, STATE, StateDir, StatePlace};
 use crate::clock;
 
 /// Reports of the storage thread.
@@ -31,8 +32,16 @@ pub enum StorageEvent {
 /// end a lease.
 #[derive(Debug)]
 pub struct Storage {
-    writes: mpsc::Sender<Write>,
+    orders: mpsc::Sender<StorageOrder>,
     place: StatePlace,
+    history: HistoryFile,
+}
+
+#[derive(Debug)]
+enum StorageOrder {
+    State(Write),
+    /// The sender is dropped when the history is written.
+    History(oneshot::Sender<()>),
 }
 
 impl Storage {
@@ -42,14 +51,18 @@ impl Storage {
         events: tokio::sync::mpsc::UnboundedSender<StorageEvent>,
     ) -> io::Result<Self> {
         // The core has at most one pending write, so neither channel can grow.
-        let (writes, orders) = mpsc::channel::<Write>();
-        let place = dir.place.clone();
+        let (orders, received) = mpsc::channel();
+        let (place, history) = (dir.place.clone(), dir.history_file());
         std::thread::Builder::new().name("storage".into()).spawn(move || {
             loop {
                 // Nothing waits for this, except the next write.
                 dir.write_settings();
-                let event = match orders.recv_timeout(CHECK_INTERVAL) {
-                    Ok(write) => dir.carry_out(write),
+                let event = match received.recv_timeout(CHECK_INTERVAL) {
+                    Ok(StorageOrder::State(write)) => dir.carry_out(write),
+                    Ok(StorageOrder::History(_until_written)) => {
+                        dir.write_history();
+                        continue;
+                    }
                     // Checks regularly, so that a disk that is mounted late is noticed before a
                     // vote depends on it.
                     Err(RecvTimeoutError::Timeout) => {
@@ -67,7 +80,7 @@ impl Storage {
                 }
             }
         })?;
-        Ok(Self { writes, place })
+        Ok(Self { orders, place, history })
     }
 
     pub fn place(&self) -> &StatePlace {
@@ -77,10 +90,20 @@ impl Storage {
     /// Queues a write.
     pub fn write(&self, write: Write) {
         // The thread ends only after `Broken`, and then the elector ends too.
-        let _ = self.writes.send(write);
+        let _ = self.orders.send(StorageOrder::State(write));
+    }
+
+    /// Writes the last history of this elector. Does not wait long for a slow disk.
+    pub async fn save_history(&self, text: String) {
+        self.history.set(text);
+        let (until_written, written) = oneshot::channel();
+        let _ = self.orders.send(StorageOrder::History(until_written));
+        let _ = tokio::time::timeout(LAST_WRITE, written).await;
     }
 }
 
+/// How long the end of the elector waits for the history.
+const LAST_WRITE: Duration = Duration::from_millis(100);
 /// How often an idle storage thread checks whether its path still leads to the same directory.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 

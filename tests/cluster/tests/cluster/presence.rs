@@ -129,6 +129,20 @@ fn the_history_survives_a_stop_of_all_members() {
 }
 
 #[test]
+fn a_single_server_knows_after_a_restart_how_long_it_has_acted() {
+    let mut bed = Bed::start(&harness::plan(&["alpha"]));
+    let first = bed.boss();
+    bed.node(0).stop();
+    assert!(bed.gone(0).expect("ended").success());
+    bed.start_node(0).expect("started");
+    bed.boss_after(&first);
+    let history: History =
+        serde_json::from_value(bed.client(0).history().expect("it answers")).expect("a history");
+    let earlier = history.entries.iter().find(|it| it.epoch == first.epoch).expect("it is listed");
+    assert!(earlier.from_start && earlier.acted_ms.is_some(), "{history:?}");
+}
+
+#[test]
 fn a_member_that_is_stopped_has_left_and_one_that_is_killed_is_lost() {
     let plan = with_script(with_script(three(), "50-tells", TELLS), "60-old", OLD);
     let mut bed = Bed::start(&plan);

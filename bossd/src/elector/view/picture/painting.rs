@@ -127,7 +127,8 @@ impl Background {
         });
         let latest = reports.max_by_key(|report| report.epoch)?;
         let link = links.iter().find(|link| link.peer == latest.node)?;
-        let is_cut_off = !link.connected && link.since.elapsed(now) >= LOSS_REPORTED;
+        let is_settled = self.chronicle.without(now).is_none_or(|it| it >= LOSS_REPORTED);
+        let is_cut_off = !link.connected && link.since.elapsed(now) >= LOSS_REPORTED && is_settled;
         let is_current = snapshot.state.history.last().is_none_or(|it| it.epoch.0 <= latest.epoch);
         (is_cut_off && is_current).then_some(latest)
     }
