@@ -7,7 +7,7 @@
 //! of the first release does not ask, and is acknowledged as before.
 //!
 //! A lost frame would now be sent again only after the longer delay. [`super::channel`] prevents that
-//! with a probe.
+//! with probes. The first release sends none, so it repeats a lost frame 75 ms later than it used to.
 
 use std::sync::Arc;
 use std::time::Duration;

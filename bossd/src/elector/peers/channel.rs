@@ -82,13 +82,16 @@ impl Channel {
         std::future::pending().await
     }
 
-    /// Sends a datagram shortly after each write to the stream. The peer acknowledges a second packet
+    /// Sends some datagrams after each write to the stream. The peer acknowledges a second packet
     /// at once, so QUIC repeats a lost frame as early as without [`super::acks`].
     async fn probe(&self, written: &Notify) -> Infallible {
         let probe = Frame::new(kind::PROBE, Vec::new()).to_datagram().expect("it has no body");
         loop {
             written.notified().await;
-            if self.features & LATE_ACKS != 0 {
+            if self.features & LATE_ACKS == 0 {
+                continue;
+            }
+            for _ in 0..PROBES {
                 tokio::time::sleep(USUAL_ACK_DELAY).await;
                 // The connection may have ended.
                 let _ = self.connection.send_datagram(probe.clone().into());
@@ -156,5 +159,7 @@ async fn wait_for_end(mode: &mut watch::Receiver<WriterMode>) -> WriterMode {
     }
 }
 
+/// More than one, because a probe, its acknowledgement or the repeated frame may be lost too.
+const PROBES: usize = 3;
 /// The time that both sides have to read the rest of a surplus connection.
 const DRAIN_LIMIT: Span = Span::from_secs(1);

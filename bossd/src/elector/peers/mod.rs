@@ -15,6 +15,7 @@ pub mod agreement;
 mod backoff;
 mod channel;
 mod choice;
+mod congestion;
 mod cutoff;
 mod dial;
 mod elsewhere;
@@ -395,7 +396,7 @@ fn random() -> u64 {
 /// The time limit from the first packet to Welcome. It is longer than the idle timeout, so that a
 /// peer that does not answer is reported as such.
 const INTRODUCTION_LIMIT: Span = Span::from_secs(2);
-/// The limit for each of the two waits when closing.
+/// How long a node that closes waits until its last frames are acknowledged.
 const CLOSE_LIMIT: Span = Span::from_millis(300);
 /// How long a closed connection repeats its reason for a peer that has not received it.
 const REPEAT_CLOSE: Span = Span::from_millis(100);

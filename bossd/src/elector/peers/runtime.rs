@@ -14,16 +14,25 @@ use quinn::{AsyncTimer, AsyncUdpSocket, Runtime, TokioRuntime};
 
 use crate::clock::{self, AlarmTimer};
 
-#[derive(Debug)]
-pub(super) struct QuicRuntime;
+/// Each timer needs a descriptor. Any host can begin handshakes, and must not use up the descriptors
+/// with them. Further connections use tokio's timers.
+const MOST_TIMERS: usize = 64;
+
+#[derive(Debug, Default)]
+pub(super) struct QuicRuntime {
+    /// Each [`QuicTimer`] holds a reference, so this counts them.
+    timers: Arc<()>,
+}
 
 impl Runtime for QuicRuntime {
     fn new_timer(&self, at: Instant) -> Pin<Box<dyn AsyncTimer>> {
-        match AlarmTimer::new() {
-            Ok(alarm) => Box::pin(QuicTimer { alarm, due: at, armed: None }),
-            // No descriptor is left.
-            Err(_) => TokioRuntime.new_timer(at),
+        if Arc::strong_count(&self.timers) <= MOST_TIMERS
+            && let Ok(alarm) = AlarmTimer::new()
+        {
+            let counted = Arc::clone(&self.timers);
+            return Box::pin(QuicTimer { alarm, due: at, armed: None, _counted: counted });
         }
+        TokioRuntime.new_timer(at)
     }
 
     fn spawn(&self, future: Pin<Box<dyn Future<Output = ()> + Send>>) {
@@ -45,6 +54,7 @@ struct QuicTimer {
     due: Instant,
     /// When `alarm` fires; `None` if it is not set.
     armed: Option<Instant>,
+    _counted: Arc<()>,
 }
 
 impl AsyncTimer for QuicTimer {
@@ -96,7 +106,7 @@ pub(super) mod tests {
     fn a_timer_that_was_moved_does_not_wake_the_thread_at_the_old_time() {
         let waits = waits(async {
             let begun = Instant::now();
-            let mut timer = QuicRuntime.new_timer(begun + Duration::from_millis(10));
+            let mut timer = QuicRuntime::default().new_timer(begun + Duration::from_millis(10));
             poll_fn(|context| {
                 let _ = timer.as_mut().poll(context);
                 timer.as_mut().reset(begun + Duration::from_secs(10));
@@ -111,10 +121,23 @@ pub(super) mod tests {
     }
 
     #[test]
+    fn many_timers_take_a_limited_number_of_descriptors_and_all_fire() {
+        waits(async {
+            let (runtime, soon) = (QuicRuntime::default(), Instant::now() + EARLY);
+            let timers: Vec<_> = (0..2 * MOST_TIMERS).map(|_| runtime.new_timer(soon)).collect();
+            assert_eq!(Arc::strong_count(&runtime.timers) - 1, MOST_TIMERS);
+            for mut timer in timers {
+                poll_fn(|context| timer.as_mut().poll(context)).await;
+            }
+            assert_eq!(Arc::strong_count(&runtime.timers), 1);
+        });
+    }
+
+    #[test]
     fn a_timer_that_was_moved_fires_at_the_new_time() {
         waits(async {
             let begun = Instant::now();
-            let mut timer = QuicRuntime.new_timer(begun + Duration::from_secs(3_600));
+            let mut timer = QuicRuntime::default().new_timer(begun + Duration::from_secs(3_600));
             timer.as_mut().reset(begun + Duration::from_millis(5));
             poll_fn(|context| timer.as_mut().poll(context)).await;
             assert!(begun.elapsed() >= Duration::from_millis(5));

@@ -12,6 +12,7 @@ use quinn_proto::HashedConnectionIdGenerator;
 use ring::hmac;
 
 use super::acks::{self, LateAcks};
+use super::congestion::WindowFloor;
 use super::frame::MAX_FRAME;
 use super::runtime::QuicRuntime;
 use super::socket::Socket;
@@ -36,7 +37,7 @@ pub(super) fn bind(
     let mut config = EndpointConfig::new(Arc::new(reset_key));
     config.cid_generator(move || Box::new(HashedConnectionIdGenerator::from_key(id_key)));
     let below = Arc::clone(&socket);
-    let runtime = Arc::new(QuicRuntime);
+    let runtime = Arc::new(QuicRuntime::default());
     let endpoint = Endpoint::new_with_abstract_socket(config, Some(server(tls)), below, runtime)?;
     Ok((endpoint, socket))
 }
@@ -72,6 +73,7 @@ fn transport() -> Arc<TransportConfig> {
         .keep_alive_interval(Some(KEEP_ALIVE))
         .initial_rtt(INITIAL_RTT)
         .ack_frequency_config(Some(acks::request()))
+        .congestion_controller_factory(Arc::new(WindowFloor))
         .max_concurrent_bidi_streams(STREAMS)
         .max_concurrent_uni_streams(STREAMS)
         .stream_receive_window(WINDOW)
