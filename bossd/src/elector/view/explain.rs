@@ -24,7 +24,7 @@ pub fn explain(picture: &Picture, now: Moment, name: &str) -> Option<Explanation
     let status = present(picture.status(), now);
     let member = status.member(name)?;
     let about = ExplainedNode { status: &status, snapshot: &picture.snapshot, member };
-    let boss = about.acts();
+    let boss = about.acts() || status.reported_boss.as_ref().is_some_and(|it| it.node == name);
     let history = picture.history();
     let mut grounds = about.grounds(&history);
     grounds.sort_by_key(|ground| match ground.holds {

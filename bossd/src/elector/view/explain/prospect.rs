@@ -8,6 +8,7 @@ use super::{ExplainedNode, store_grounds};
 pub(super) fn if_lost(about: &ExplainedNode<'_>) -> String {
     let status = about.status;
     let boss = status.boss.as_ref().map(|boss| boss.node.as_str());
+    let boss = boss.or(status.reported_boss.as_ref().map(|boss| boss.node.as_str()));
     let if_it_died = match boss {
         Some(boss) => format!("if {boss} died now"),
         None => "as things are".to_owned(),

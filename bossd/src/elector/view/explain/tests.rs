@@ -37,6 +37,18 @@ pub(crate) fn beta_follows_alpha() -> Picture {
     picture
 }
 
+#[test]
+fn a_boss_that_another_member_reports_is_explained_as_the_boss() {
+    let mut picture = beta_follows_alpha();
+    let status = picture.status_mut();
+    let (node, by) = ("alpha".to_owned(), "gamma".to_owned());
+    status.reported_boss = Some(control::model::ReportedBoss { node, epoch: EPOCH, by });
+    status.boss = None;
+    let told = explain(&picture, Moment::default(), "alpha").expect("a member");
+    assert!(told.boss && told.verdict.ends_with("as gamma reports"), "{told:?}");
+    assert!(told.if_lost.starts_with("if alpha died now"), "{told:?}");
+}
+
 /// What beta's driver knows at its start.
 pub(crate) fn background(hooks_are_ready: Result<(), String>) -> Background {
     let text = "[cluster]\nname = \"web\"\n[[member]]\nname = \"beta\"\n\
