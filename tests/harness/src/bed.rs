@@ -109,7 +109,7 @@ impl Bed {
     /// Use this where [`Bed::boss`] would wait in vain: a node that is disconnected or stopped is
     /// silent, or reports what it last knew.
     pub fn until<T>(&mut self, what: &str, mut found: impl FnMut(&[Seen]) -> Option<T>) -> T {
-        until(what, || found(&self.seen()))
+        poll(LONGEST_PAUSE, || found(&self.seen())).unwrap_or_else(|| self.give_up(what))
     }
 
     /// The same, with [`until_closely`].
@@ -118,7 +118,30 @@ impl Bed {
         what: &str,
         mut found: impl FnMut(&[Seen]) -> Option<T>,
     ) -> T {
-        until_closely(what, || found(&self.seen()))
+        poll(BETWEEN_LOOKS, || found(&self.seen())).unwrap_or_else(|| self.give_up(what))
+    }
+
+    /// Fails the test with the state and the last problems of each node. CI may show no more than this
+    /// message.
+    fn give_up(&mut self, what: &str) -> ! {
+        let mut lines = vec![what.to_owned()];
+        for (index, seen) in self.seen().iter().enumerate() {
+            let node = self.node(index);
+            let state = match seen {
+                Seen::Down => "down".to_owned(),
+                Seen::Silent => "silent".to_owned(),
+                Seen::Up(status) => {
+                    format!("{:?}, {:?}", status.this.phase, status.posture.reasons)
+                }
+            };
+            lines.push(format!("{}: {state}", node.name));
+            let log = node.log_tail(LOG_LINES);
+            let problems =
+                log.lines().filter(|line| line.contains("WARN") || line.contains("ERROR"));
+            let problems: Vec<_> = problems.map(|line| format!("    {line}")).collect();
+            lines.extend_from_slice(&problems[problems.len().saturating_sub(LAST_PROBLEMS)..]);
+        }
+        in_vain(&lines.join("\n"))
     }
 
     fn seen(&mut self) -> Vec<Seen> {
@@ -231,22 +254,26 @@ pub fn agreed(seen: &[Seen]) -> Option<Acting> {
 /// Polls until `found` returns something, and fails the test if that takes too long. The pauses grow
 /// with the wait, because the questions would otherwise take half of the processor time of a test.
 pub fn until<T>(what: &str, found: impl FnMut() -> Option<T>) -> T {
-    poll(what, LONGEST_PAUSE, found)
+    poll(LONGEST_PAUSE, found).unwrap_or_else(|| in_vain(what))
 }
 
 /// The same with short pauses throughout, to see each renewal of a lease or its last moments.
 pub fn until_closely<T>(what: &str, found: impl FnMut() -> Option<T>) -> T {
-    poll(what, BETWEEN_LOOKS, found)
+    poll(BETWEEN_LOOKS, found).unwrap_or_else(|| in_vain(what))
 }
 
-fn poll<T>(what: &str, longest_pause: Duration, mut found: impl FnMut() -> Option<T>) -> T {
+fn in_vain(what: &str) -> ! {
+    panic!("waited {LIMIT_MS} ms in vain for: {what}")
+}
+
+fn poll<T>(longest_pause: Duration, mut found: impl FnMut() -> Option<T>) -> Option<T> {
     let begun = boot_ms();
     loop {
-        if let Some(found) = found() {
+        let found = found();
+        let waited = boot_ms() - begun;
+        if found.is_some() || waited >= LIMIT_MS {
             return found;
         }
-        let waited = boot_ms() - begun;
-        assert!(waited < LIMIT_MS, "waited {LIMIT_MS} ms in vain for: {what}");
         std::thread::sleep(Duration::from_millis(waited / 8).clamp(BETWEEN_LOOKS, longest_pause));
     }
 }
@@ -285,3 +312,4 @@ const LIMIT_MS: u64 = 30_000;
 const BETWEEN_LOOKS: Duration = Duration::from_millis(10);
 const LONGEST_PAUSE: Duration = Duration::from_millis(100);
 const LOG_LINES: usize = 60;
+const LAST_PROBLEMS: usize = 4;
