@@ -72,6 +72,12 @@ impl Watchdog {
         self.lifeline.set(now, limit.or_else(|| FreezeLimit::of_role(machine, role)));
     }
 
+    /// Returns whether the kernel timer is set.
+    #[cfg(test)]
+    pub(crate) fn would_kill(&self) -> bool {
+        self.lifeline.is_set()
+    }
+
     /// The timeout of the unit, if there is no kernel timer and the watchdog must be shortened.
     fn without_timer(&self) -> Option<Span> {
         self.unit.filter(|_| !self.lifeline.is_there())

@@ -115,9 +115,11 @@ impl Daemon {
                 self.watchdog.escalate(now, limit.latest(now.plus(has)), fence)
             }
             // If a demote is stuck, killing this process would not speed it up.
-            Order::Idle { .. } | Order::Alarm(ExecutorAlarm::LettingGoFailed(_)) => {
+            Order::Alarm(ExecutorAlarm::LettingGoFailed(_)) => {
+                self.hold_lifeline(now);
                 self.watchdog.rest(now)
             }
+            Order::Idle { .. } => self.watchdog.rest(now),
             // Nothing is active any more, and the record waits for a disk.
             Order::MarkIdle { .. } => {
                 self.hold_lifeline(now);
@@ -146,3 +148,37 @@ const LAST_RECORDS: Span = Span::from_millis(500);
 /// A quarter of the lease of the profile `lan`.
 const LONGEST_TURN: Span = Span::from_millis(100);
 const BETWEEN_GAPS: Span = Span::from_secs(10);
+
+#[cfg(test)]
+mod tests {
+    use election::{Epoch, Executor, Marker, Permit};
+
+    use super::*;
+    use crate::executor::bench::{Bench, LONG, run};
+    use crate::ipc::marker::MarkerFile;
+
+    /// The rest of that turn starts the next elector, which takes long on a busy host.
+    #[test]
+    fn the_kill_timer_stops_as_soon_as_a_demote_has_failed() {
+        run(async {
+            let bench = Bench::new();
+            let (now, epoch) = (clock::now(), Epoch(7));
+            let mut machine = Executor::start(now, Marker::Missing, None, LONG, Span::ZERO, LONG);
+            let until = now.plus(Span::from_secs(3_600));
+            machine.handle_permit(now, Permit { epoch, until, fence: LONG });
+            let environment = bench.environment();
+            let marker = MarkerFile::new(&bench.path("run"));
+            let mut daemon = Daemon::new(environment, machine, marker).expect("threads");
+            daemon.hold_lifeline(now);
+            assert!(daemon.watchdog.would_kill());
+            {
+                let mut machine = daemon.machine.borrow_mut();
+                machine.handle_revoke(now, epoch);
+                machine.handle_demoted(now.plus(LONG), false);
+                machine.handle_escalated(now.plus(LONG), false);
+            }
+            daemon.set_watchdog(&Order::Alarm(ExecutorAlarm::LettingGoFailed(epoch)));
+            assert!(!daemon.watchdog.would_kill());
+        });
+    }
+}

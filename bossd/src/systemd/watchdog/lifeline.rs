@@ -54,6 +54,11 @@ impl Lifeline {
         Self { timer: None, set: None }
     }
 
+    #[cfg(test)]
+    pub(super) fn is_set(&self) -> bool {
+        self.set.is_some()
+    }
+
     /// Returns whether there is a timer.
     pub(super) fn is_there(&self) -> bool {
         self.timer.is_some()

@@ -2,6 +2,7 @@
 
 use std::fs::{self, OpenOptions};
 use std::io::Write;
+use std::os::unix::process::ExitStatusExt;
 
 use harness::{Acting, Bed, Seen, boot_ns, bossd};
 use nix::sys::signal::{Signal, kill};
@@ -25,10 +26,12 @@ fn cut(bed: &Bed, index: usize, is_cut: bool) {
 /// Waits until a node reports that something of it may still act, or that nothing does.
 fn stuck(bed: &mut Bed, index: usize, wanted: bool) {
     bed.until(&format!("the demote has failed: {wanted}"), |seen| {
-        let status = seen[index].status()?;
-        let failed = |text: &String| text.contains("the demote failed");
-        (status.posture.reasons.iter().any(failed) == wanted).then_some(())
+        (is_stuck(&seen[index])? == wanted).then_some(())
     });
+}
+
+fn is_stuck(seen: &Seen) -> Option<bool> {
+    Some(seen.status()?.posture.reasons.iter().any(|text| text.contains("the demote failed")))
 }
 
 fn by_hand(bed: &Bed, index: usize) -> (Option<i32>, String) {
@@ -43,7 +46,20 @@ fn by_hand(bed: &Bed, index: usize) -> (Option<i32>, String) {
 /// the next boss.
 fn fails_to_let_go(bed: &mut Bed, boss: &Acting) -> Acting {
     let after = fails_to_demote(bed, boss);
-    stuck(bed, boss.index, true);
+    let is_down = bed.until("the alarm of the failed demote", |seen| match &seen[boss.index] {
+        Seen::Down => Some(true),
+        seen => is_stuck(seen)?.then_some(false),
+    });
+    if is_down {
+        // A busy machine can pause the executor for so long that its timer kills it. This does what the
+        // service manager would do then.
+        let node = bed.node_mut(boss.index);
+        eprintln!("the executor of {} was killed during its demote", node.name);
+        assert_eq!(node.ended().and_then(|it| it.signal()), Some(Signal::SIGKILL as i32));
+        node.kill_host();
+        bed.start_node(boss.index).expect("started");
+        stuck(bed, boss.index, true);
+    }
     after
 }
 
@@ -65,8 +81,8 @@ fn three_servers_whose_demote_fails_for_a_while_all_take_part_again() {
     bed.start_all().expect("started");
     let mut boss = bed.boss();
     for _ in 0..3 {
-        let executor = bed.node(boss.index).executor();
         let after = fails_to_let_go(&mut bed, &boss);
+        let executor = bed.node(boss.index).executor();
         cut(&bed, boss.index, false);
         stuck(&mut bed, boss.index, false);
         assert_eq!(bed.node(boss.index).executor(), executor, "no restart was needed");
@@ -99,8 +115,8 @@ fn a_demote_that_always_takes_longer_than_the_fence_window_gets_its_time_afterwa
     }
     bed.start_all().expect("started");
     let boss = bed.boss();
-    let executor = bed.node(boss.index).executor();
     let after = fails_to_let_go(&mut bed, &boss);
+    let executor = bed.node(boss.index).executor();
     stuck(&mut bed, boss.index, false);
     assert_eq!(bed.node(boss.index).executor(), executor, "no restart was needed");
     bed.agree_on(&after);
