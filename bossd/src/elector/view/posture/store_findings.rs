@@ -15,9 +15,10 @@ pub(super) fn unusable(status: &Status) -> Option<(Level, String)> {
     let (tie, node) = (&member.name, &status.node);
     if store.broke_its_word {
         let text = format!(
-            "{tie} broke its word: a promise or a change that it had confirmed to {node} is gone. \
-             Was it restored from a backup, or does it have several copies? It has no vote until \
-             both servers have been connected for some seconds"
+            "{}a promise or a change that it had confirmed to {node} is gone. Was it restored from \
+             a backup, or does it have several copies? It has no vote until both servers have been \
+             connected for some seconds",
+            broke_its_word(tie)
         );
         return Some((Unsafe, text));
     }
@@ -25,7 +26,18 @@ pub(super) fn unusable(status: &Status) -> Option<(Level, String)> {
     let effect = other_server(status)
         .map(|other| format!("; if {other} is lost, {node} cannot be boss"))
         .unwrap_or_default();
-    Some((Degraded, format!("{node} cannot use {tie}: {trouble}{effect}")))
+    Some((Degraded, format!("{}{trouble}{effect}", cannot_use(node, tie))))
+}
+
+/// Returns the beginning of an alarm. The other server recognises the alarm by it, so it must stay the
+/// same in later versions.
+fn cannot_use(server: &str, tie: &str) -> String {
+    format!("{server} cannot use {tie}: ")
+}
+
+/// The same for a store that has lost what it had confirmed.
+fn broke_its_word(tie: &str) -> String {
+    format!("{tie} broke its word: ")
 }
 
 /// Returns whether a server has the vote of the store, as far as that server has told.
@@ -34,8 +46,7 @@ pub(in crate::elector::view) fn has_store_vote(status: &Status, server: &str) ->
     if server == status.node {
         return tie.votes_now();
     }
-    let (unusable, broken) =
-        (format!("{server} cannot use {}: ", tie.name), format!("{} broke its word: ", tie.name));
+    let (unusable, broken) = (cannot_use(server, &tie.name), broke_its_word(&tie.name));
     !status.alarms.iter().any(|it| it.text.starts_with(&unusable) || it.text.starts_with(&broken))
 }
 
