@@ -43,4 +43,6 @@ pub mod store_check;
 pub mod sys;
 pub mod sysexits;
 pub mod systemd;
+#[cfg(test)]
+mod testing;
 pub mod tls;

@@ -31,6 +31,7 @@ use std::os::unix::net::{UnixListener, UnixStream};
 use std::sync::Arc;
 
 use election::{ClusterId, Command, Epoch, InitialState, Node, Span, Term};
+use tokio::runtime::{Builder, LocalOptions};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{mpsc, watch};
 use tokio::task::AbortHandle;
@@ -71,9 +72,12 @@ const FIRST_FREE_PORT: u16 = 1024;
 /// Runs an elector and returns its exit status. Standard input is the channel to the executor, and
 /// standard output is the control socket.
 pub fn run() -> u8 {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    let runtime = Builder::new_current_thread().enable_all().build_local(LocalOptions::default());
     let result = runtime.map_err(system("starting the runtime")).and_then(|runtime| {
-        let result = tokio::task::LocalSet::new().block_on(&runtime, start_and_run());
+        // A task, because tokio polls the future of `block_on` only after it has asked the system for
+        // events once more. That would be a further system call for each heartbeat.
+        let task = runtime.spawn_local(start_and_run());
+        let result = runtime.block_on(task).expect("a panic aborts the process");
         // This leaves behind a thread that waits for a name service or a disk.
         runtime.shutdown_background();
         result

@@ -1,16 +1,17 @@
 //! The channel between two processes: length-prefixed postcard frames over a socket pair, in order.
 //! Senders never wait for the receiver.
 
+mod halves;
+
 use std::io;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
-use tokio::net::UnixStream;
-use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};
+use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::state::extensions::to_bytes;
+use halves::{ReadHalf, WriteHalf};
 
 /// The largest frame. The start-up message carries two files of at most 1 MiB each and three PEM
 /// files.
@@ -36,7 +37,7 @@ enum Queued<T> {
 
 #[derive(Debug)]
 pub struct Receiver<T> {
-    stream: OwnedReadHalf,
+    stream: ReadHalf,
     of: std::marker::PhantomData<T>,
 }
 
@@ -48,17 +49,13 @@ pub fn channel<Out, In>(
 where
     Out: Serialize + Send + 'static,
 {
-    stream.set_nonblocking(true)?;
-    let (read, write) = UnixStream::from_std(stream)?.into_split();
+    let (read, write) = halves::split(stream)?;
     let (queue, waiting) = mpsc::channel(QUEUE_LENGTH);
     tokio::spawn(write_all(write, waiting));
     Ok((Sender { queue }, Receiver { stream: read, of: std::marker::PhantomData }))
 }
 
-async fn write_all<T: Serialize>(
-    mut stream: OwnedWriteHalf,
-    mut waiting: mpsc::Receiver<Queued<T>>,
-) {
+async fn write_all<T: Serialize>(stream: WriteHalf, mut waiting: mpsc::Receiver<Queued<T>>) {
     while let Some(next) = waiting.recv().await {
         let frame = match next {
             Queued::Message(message) => to_frame(&message),

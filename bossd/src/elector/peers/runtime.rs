@@ -84,40 +84,30 @@ impl AsyncTimer for QuicTimer {
 const EARLY: Duration = Duration::from_millis(5);
 
 #[cfg(test)]
-pub(super) mod tests {
+mod tests {
     use std::future::poll_fn;
-    use std::sync::atomic::{AtomicUsize, Ordering};
 
     use super::*;
-
-    /// Does some work on a runtime of its own, and returns how often its thread waited meanwhile.
-    pub(in crate::elector::peers) fn waits(work: impl Future<Output = ()>) -> usize {
-        let count = Arc::new(AtomicUsize::new(0));
-        let counted = Arc::clone(&count);
-        let mut builder = tokio::runtime::Builder::new_current_thread();
-        builder.enable_all().on_thread_park(move || {
-            counted.fetch_add(1, Ordering::Relaxed);
-        });
-        builder.build().expect("a runtime").block_on(work);
-        count.load(Ordering::Relaxed)
-    }
+    use crate::testing::{alone, waits};
 
     #[test]
     fn a_timer_that_was_moved_does_not_wake_the_thread_at_the_old_time() {
-        let waits = waits(async {
-            let begun = Instant::now();
-            let mut timer = QuicRuntime::default().new_timer(begun + Duration::from_millis(10));
-            poll_fn(|context| {
-                let _ = timer.as_mut().poll(context);
-                timer.as_mut().reset(begun + Duration::from_secs(10));
-                assert!(timer.as_mut().poll(context).is_pending(), "it was moved");
-                Poll::Ready(())
-            })
-            .await;
-            clock::pause(Span::from_millis(40)).await.expect("a timer");
+        alone(|| {
+            let waits = waits(async {
+                let begun = Instant::now();
+                let mut timer = QuicRuntime::default().new_timer(begun + Duration::from_millis(10));
+                poll_fn(|context| {
+                    let _ = timer.as_mut().poll(context);
+                    timer.as_mut().reset(begun + Duration::from_secs(10));
+                    assert!(timer.as_mut().poll(context).is_pending(), "it was moved");
+                    Poll::Ready(())
+                })
+                .await;
+                clock::pause(Span::from_millis(40)).await.expect("a timer");
+            });
+            // One until the pause is over. The first one ends at once, because tokio has a new timer.
+            assert!(waits <= 2, "{waits}");
         });
-        // One until the pause is over. The first one ends at once, because tokio has a new timer.
-        assert!(waits <= 2, "{waits}");
     }
 
     #[test]

@@ -218,9 +218,9 @@ mod tests {
 
     use election::Span;
 
-    use super::super::runtime::tests::waits;
     use super::*;
     use crate::clock;
+    use crate::testing::{alone, waits};
 
     fn transmit(to: SocketAddr) -> Transmit<'static> {
         Transmit { destination: to, ecn: None, contents: b"quic", segment_size: None, src_ip: None }
@@ -264,14 +264,17 @@ mod tests {
 
     #[test]
     fn a_packet_that_has_left_does_not_wake_the_thread() {
-        let waits = waits(async {
-            let there = UdpSocket::bind("127.0.0.1:0").expect("the loopback is up");
-            let socket = Socket::bind("127.0.0.1:0".parse().expect("an address")).expect("bound");
-            let to = there.local_addr().expect("bound");
-            socket.try_send(&transmit(to)).expect("there is room");
-            clock::pause(Span::from_millis(20)).await.expect("a timer");
+        alone(|| {
+            let waits = waits(async {
+                let there = UdpSocket::bind("127.0.0.1:0").expect("the loopback is up");
+                let socket =
+                    Socket::bind("127.0.0.1:0".parse().expect("an address")).expect("bound");
+                let to = there.local_addr().expect("bound");
+                socket.try_send(&transmit(to)).expect("there is room");
+                clock::pause(Span::from_millis(20)).await.expect("a timer");
+            });
+            assert_eq!(waits, 1, "only until the pause is over");
         });
-        assert_eq!(waits, 1, "only until the pause is over");
     }
 
     #[tokio::test]

@@ -38,3 +38,25 @@ pub(super) const OF_ROLE: &str = "BOSS_ROLE_RUN_DIRECTORY";
 async fn pause(span: Span) {
     tokio::time::sleep(Duration::from_nanos(span.as_nanos())).await;
 }
+
+/// Waits for `span` between two turns of work that repeats. Tokio's timer, which [`pause`] uses, wakes
+/// the thread twice if it is 64 ms or more away.
+async fn rest(span: Span) {
+    if crate::clock::pause(span).await.is_err() {
+        pause(span).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::testing::{alone, waits};
+
+    #[test]
+    fn a_rest_wakes_the_thread_once() {
+        alone(|| {
+            let waits = waits(rest(Span::from_millis(200)));
+            assert!(waits <= 1, "{waits}");
+        });
+    }
+}

@@ -4,17 +4,17 @@
 use std::io;
 use std::os::fd::AsFd;
 use std::os::unix::net::UnixStream;
+use std::pin::pin;
 use std::rc::Rc;
-use std::time::Duration;
 
+use election::Span;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 use tokio::task::LocalSet;
-use tokio::time::{MissedTickBehavior, interval};
 use tracing::{Level, error, info};
 
 use super::messages::{FromWorker, ToWorker};
-use super::{checks, score, store_program, tasks};
+use super::{checks, rest, score, store_program, tasks};
 use crate::config::{self, Config};
 use crate::executor::runner::gate::give_up_oom_score;
 use crate::executor::runner::tree::{Spared, become_subreaper, kill_leftovers, reap_adopted};
@@ -86,8 +86,7 @@ async fn serve() -> io::Result<()> {
     let (news, mut told) = mpsc::unbounded_channel();
     let spared = Spared::default();
     let mut works = works(&news, &spared);
-    let mut beat = interval(BEAT);
-    beat.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut beat = pin!(rest(Span::ZERO));
     loop {
         tokio::select! {
             biased;
@@ -101,7 +100,8 @@ async fn serve() -> io::Result<()> {
                     info!("the executor does not read the messages of its worker");
                 }
             }
-            _ = beat.tick() => {
+            () = &mut beat => {
+                beat.set(rest(BEAT));
                 to.send_if_idle(FromWorker::Alive);
                 reap_adopted(&spared);
             }
@@ -133,4 +133,4 @@ fn handle(works: &mut [Box<dyn Work>], message: &ToWorker) {
 }
 
 /// How often the worker tells that it is alive, and reaps orphans that have ended.
-const BEAT: Duration = Duration::from_secs(1);
+const BEAT: Span = Span::from_secs(1);

@@ -3,7 +3,9 @@
 
 use std::path::Path;
 
+use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill as send};
+use nix::sys::wait::{Id, WaitPidFlag, waitid};
 use nix::unistd::Pid;
 
 use super::work::Family;
@@ -45,6 +47,11 @@ impl TasksOf {
 /// Returns the living processes that this one has adopted. [`super::become_subreaper`] must have been
 /// called.
 pub fn orphans(spared: &Spared) -> Vec<i32> {
+    // After most programs no child is left. One call tells that; the walk reads a file for each thread.
+    let any = WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT;
+    if waitid(Id::All, any) == Err(Errno::ECHILD) {
+        return Vec::new();
+    }
     adopted(&ProcessTree::look(), spared).into_iter().map(|process| process.pid).collect()
 }
 

@@ -4,8 +4,8 @@
 use election::{Moment, Span};
 use tokio::sync::watch;
 
-use super::super::pause;
 use super::super::program::{self, Interruption, Run, WorkerProgram};
+use super::super::{pause, rest};
 use super::{CheckReporter, Look, stopped};
 use crate::clock;
 use crate::config::{CheckConfig, Config};
@@ -59,7 +59,7 @@ pub(super) async fn repeat(
         reporter.take(look);
         tokio::select! {
             () = stopped(&mut stop) => return,
-            () = pause(until_next(begun, check.interval, clock::now())) => {}
+            () = rest(until_next(begun, check.interval, clock::now())) => {}
         }
     }
 }

@@ -9,6 +9,7 @@ use tokio::process::Command;
 use super::*;
 use crate::executor::bench::{Bench, eventually, run};
 use crate::executor::runner::tree::become_subreaper;
+use crate::testing::alone;
 
 /// Keeps shells in the place of workers. Each first adds its process id to the file `workers`.
 fn keep(bench: &Bench, script: &str) -> WorkerKeeper {
@@ -62,34 +63,27 @@ fn a_demote_can_kill_a_worker_until_that_was_waited_for() {
     });
 }
 
-/// Orphans affect the whole process, so this test starts itself again in a separate one.
+/// Orphans affect the whole process, so this test has one of its own.
 #[test]
 fn a_busy_host_kills_what_a_worker_has_left() {
-    const ALONE: &str = "BOSS_TEST_ALONE";
-    let test = "executor::worker::keeper::tests::a_busy_host_kills_what_a_worker_has_left";
-    if std::env::var_os(ALONE).is_none() {
-        let program = std::env::current_exe().expect("it has a path");
-        let mut again = std::process::Command::new(program);
-        let again = again.args(["--exact", test]).env(ALONE, "1").output().expect("it starts");
-        let said = String::from_utf8_lossy(&again.stdout);
-        assert!(again.status.success() && said.contains("1 passed"), "{said}");
-        return;
-    }
-    become_subreaper().expect("Linux");
-    let mut shell = std::process::Command::new("/bin/sh");
-    shell.args(["-c", "sleep 60 >/dev/null 2>&1 & echo $!"]).env(MARK, "7");
-    let shell = shell.output().expect("a shell");
-    let pid = String::from_utf8_lossy(&shell.stdout).trim().to_owned();
-    let mut runtime = tokio::runtime::Builder::new_current_thread();
-    let runtime = runtime.enable_all().max_blocking_threads(1).build().expect("a runtime");
-    tokio::task::LocalSet::new().block_on(&runtime, async {
-        // The search gets its thread late.
-        drop(tokio::task::spawn_blocking(|| std::thread::sleep(Duration::from_millis(400))));
-        let survivors = [TasksOf::Boss, TasksOf::Role].map(|whose| (whose, Survivors::default()));
-        end_programs(7, Spared::default(), survivors).await;
+    alone(|| {
+        become_subreaper().expect("Linux");
+        let mut shell = std::process::Command::new("/bin/sh");
+        shell.args(["-c", "sleep 60 >/dev/null 2>&1 & echo $!"]).env(MARK, "7");
+        let shell = shell.output().expect("a shell");
+        let pid = String::from_utf8_lossy(&shell.stdout).trim().to_owned();
+        let mut runtime = tokio::runtime::Builder::new_current_thread();
+        let runtime = runtime.enable_all().max_blocking_threads(1).build().expect("a runtime");
+        tokio::task::LocalSet::new().block_on(&runtime, async {
+            // The search gets its thread late.
+            drop(tokio::task::spawn_blocking(|| std::thread::sleep(Duration::from_millis(400))));
+            let survivors =
+                [TasksOf::Boss, TasksOf::Role].map(|whose| (whose, Survivors::default()));
+            end_programs(7, Spared::default(), survivors).await;
+        });
+        let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
+        assert!(stat.is_empty() || stat.contains(") Z "), "{stat}");
     });
-    let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
-    assert!(stat.is_empty() || stat.contains(") Z "), "{stat}");
 }
 
 #[test]

@@ -1,0 +1,117 @@
+//! The two directions of a channel's socket. The runtime watches it for room only while it is full.
+//! With tokio's own stream, the sender wakes up once more whenever the receiver has read a message.
+
+use std::io::{self, ErrorKind};
+use std::net::Shutdown;
+use std::os::fd::AsFd;
+use std::os::unix::net::UnixStream;
+use std::time::Duration;
+
+use nix::libc::MSG_NOSIGNAL;
+use socket2::SockRef;
+use tokio::io::Interest;
+use tokio::io::unix::AsyncFd;
+use tokio::net::unix::pipe;
+
+/// Tokio watches this type only for data. It reads from a socket as from a pipe.
+pub(super) type ReadHalf = pipe::Receiver;
+
+/// When it is dropped, the other process reads the end of the channel.
+#[derive(Debug)]
+pub(super) struct WriteHalf(UnixStream);
+
+/// Needs a running runtime.
+pub(super) fn split(stream: UnixStream) -> io::Result<(ReadHalf, WriteHalf)> {
+    stream.set_nonblocking(true)?;
+    let read = ReadHalf::from_owned_fd_unchecked(stream.try_clone()?.into())?;
+    Ok((read, WriteHalf(stream)))
+}
+
+impl WriteHalf {
+    pub(super) async fn write_all(&self, mut bytes: &[u8]) -> io::Result<()> {
+        while !bytes.is_empty() {
+            match SockRef::from(&self.0).send_with_flags(bytes, MSG_NOSIGNAL) {
+                Ok(count) => bytes = &bytes[count..],
+                Err(error) if error.kind() == ErrorKind::WouldBlock => self.has_room().await,
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits until the socket has room again, or the other process has ended.
+    #[expect(
+        deprecated,
+        reason = "its successor is unsafe for the sake of types whose descriptor can change; a \
+                  BorrowedFd has one for its whole life"
+    )]
+    async fn has_room(&self) {
+        match AsyncFd::with_interest(self.0.as_fd(), Interest::WRITABLE) {
+            Ok(watched) => drop(watched.writable().await),
+            // The system is short of memory. An error here would end the channel.
+            Err(_) => tokio::time::sleep(BRIEFLY).await,
+        }
+    }
+}
+
+impl Drop for WriteHalf {
+    fn drop(&mut self) {
+        // The other half keeps the socket open. An error means that the other process has ended.
+        let _ = self.0.shutdown(Shutdown::Write);
+    }
+}
+
+const BRIEFLY: Duration = Duration::from_millis(1);
+
+#[cfg(test)]
+mod tests {
+    use std::io::Read;
+
+    use election::Span;
+    use tokio::io::AsyncReadExt;
+
+    use super::*;
+    use crate::clock;
+    use crate::testing::{alone, waits};
+
+    /// More than the buffer of a socket takes.
+    fn long_message() -> Vec<u8> {
+        (0..=250).cycle().take(4 * 1024 * 1024).collect()
+    }
+
+    #[test]
+    fn a_sender_is_not_woken_when_its_messages_are_read() {
+        alone(|| {
+            let (ours, mut theirs) = UnixStream::pair().expect("a pair");
+            let waits = waits(async {
+                let (_read, write) = split(ours).expect("a descriptor");
+                for _ in 0..5 {
+                    write.write_all(b"!").await.expect("it is open");
+                    theirs.read_exact(&mut [0]).expect("it was written");
+                    clock::pause(Span::from_millis(10)).await.expect("a timer");
+                }
+            });
+            assert!(waits <= 5, "{waits} for five pauses");
+        });
+    }
+
+    #[tokio::test]
+    async fn a_message_that_does_not_fit_arrives_whole_before_the_end() {
+        let (ours, theirs) = UnixStream::pair().expect("a pair");
+        let (_still_open, write) = split(ours).expect("a descriptor");
+        let (mut read, _write) = split(theirs).expect("a descriptor");
+        let mut received = Vec::new();
+        let send = async move { write.write_all(&long_message()).await };
+        tokio::try_join!(send, read.read_to_end(&mut received)).expect("both are open");
+        assert!(received == long_message());
+    }
+
+    #[tokio::test]
+    async fn a_sender_that_waits_for_room_notices_the_end_of_the_receiver() {
+        let (ours, theirs) = UnixStream::pair().expect("a pair");
+        let (_read, write) = split(ours).expect("a descriptor");
+        let message = long_message();
+        let (written, ()) = tokio::join!(biased; write.write_all(&message), async { drop(theirs) });
+        assert!(written.is_err());
+    }
+}
