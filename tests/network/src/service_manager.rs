@@ -56,7 +56,7 @@ impl ServiceManagers {
         let node = site.node(host);
         // These bossd are no units, so they read the name of their target here.
         fs::write(node.dir.join("run/target"), TARGET)?;
-        let unit = format!("job-{}.service", node.name);
+        let unit = format!("job-{}-{}.service", std::process::id(), node.name);
         let group = self.group.join(&unit);
         fs::create_dir(&group)?;
         let server = Server {
@@ -194,7 +194,8 @@ impl Services {
 #[derive(Debug)]
 struct Server {
     host: usize,
-    /// The name of its service. All hosts share one list of processes, so each has another name.
+    /// The name of its service. All hosts share one list of processes, also with those of another
+    /// storm, so each has another name.
     unit: String,
     home: PathBuf,
     /// The network namespace of the host.

@@ -10,12 +10,16 @@ use super::{BOSS_MS, SETTLE_MS, Storm};
 use crate::lan::SHARED6;
 use crate::site::Target;
 
+const FIRST_RELEASE: &str = "0.1.0";
+
 impl Storm {
-    /// Restarts nodes that could not demote. Their log asks the operator to check and restart them.
+    /// Restarts nodes of the first release that could not demote, as their log asks the operator to. A
+    /// later version tries again by itself (X7), and also shows the alarms of other members.
     pub(super) fn restart_failed(&mut self) {
         for host in 0..self.site.size() {
             let Some(status) = self.site.node(host).status().ok() else { continue };
-            if status.alarms.iter().any(|alarm| alarm.level == Level::Unsafe) {
+            let is_unsafe = status.alarms.iter().any(|alarm| alarm.level == Level::Unsafe);
+            if is_unsafe && status.version == FIRST_RELEASE {
                 self.strike(format!("host {host} could not demote: bossd is started again"));
                 self.site.node(host).stop();
                 self.wait(BOSS_MS, |storm| (!storm.site.node_mut(host).is_running()).then_some(()));
