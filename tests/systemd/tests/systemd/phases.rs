@@ -1,8 +1,9 @@
 //! Every way in which a process of the boss can die: the executor, the elector or both at once,
 //! while it acts, while its promote hooks run, and while it demotes. What was promoted must be
 //! demoted, no hook of another node may start before that, and a node that can be told that nothing
-//! acts any more must not wait. The time after each death is printed, and has a limit. The death of
-//! the main process must cost less than in the first release.
+//! acts any more must not wait. The time after each death is printed, and has a limit. With
+//! `BOSS_COMPARE_DEATHS=1`, the death of the main process must also cost less than in the first
+//! release. Those times hold only for a machine that is as fast as the one in RESULTS.md.
 //!
 //! A panic is one of these deaths: the programs are built with `panic = "abort"`, so a panic prints
 //! its message and raises SIGABRT. No input causes a panic, and the programs have no switch for
@@ -57,7 +58,7 @@ fn a_process_that_dies_in_any_phase_leaves_nothing_behind_and_the_next_boss_is_t
     for phase in PHASES {
         for cause in ["KILL", "ABRT", "STOP"].map(Signal) {
             for process in PROCESSES {
-                costs_less_than_before(&mut site, process, cause, phase, None);
+                check_cost(&mut site, process, cause, phase, None);
             }
         }
     }
@@ -73,24 +74,26 @@ fn a_process_that_the_kernel_kills_for_its_memory_is_cleaned_up_after() {
     site.alone();
     for phase in PHASES {
         for process in PROCESSES {
-            costs_less_than_before(&mut site, process, OutOfMemory, phase, Some(&memory));
+            check_cost(&mut site, process, OutOfMemory, phase, Some(&memory));
         }
     }
 }
 
-/// Causes a death, and checks that the next promote hook starts earlier than in the first release.
-/// The median counts. One run is enough if it is below the limit, and a slow one is repeated.
-fn costs_less_than_before(
+/// Causes a death. On request, checks that the next promote hook starts earlier than in the first
+/// release. The median counts. One run is enough if it is below the limit, and a slow one is repeated.
+fn check_cost(
     site: &mut Site,
     process: Process,
     cause: Cause,
     phase: Phase,
     memory: Option<&Memory>,
 ) {
+    let compares = std::env::var("BOSS_COMPARE_DEATHS").is_ok_and(|it| it == "1");
+    let before_ms = first_release_ms(process, cause, phase).filter(|_| compares);
     let mut all_ms = Vec::new();
     loop {
         all_ms.push(dies(site, process, cause, phase, memory));
-        let Some(before_ms) = first_release_ms(process, cause, phase) else { return };
+        let Some(before_ms) = before_ms else { return };
         all_ms.sort_unstable();
         // These take either about 90 ms or about 200 ms, and the first release took 190 to 232 ms
         // in its only run. A limit for the median would fail at random, so the fastest run counts.
