@@ -179,7 +179,17 @@ impl<'a> Tour<'a> {
     fn switchover(&mut self) -> Result<String, String> {
         let before = self.known_boss()?;
         let to = self.until("a node to switch over to", |statuses| {
-            let can = |status: &Status| status.this.eligible && status.this.phase == Phase::Idle;
+            let boss = statuses[before.index].as_ref()?;
+            // A node that is back follows the boss a moment before the boss has its answer.
+            let has_answered = |name: &str| {
+                let member = boss.member(name).filter(|member| member.connected);
+                member.and_then(|it| it.last_seen_ms).is_some_and(|ago| ago < boss.timing.lease_ms)
+            };
+            let can = |status: &Status| {
+                status.this.eligible
+                    && status.this.phase == Phase::Idle
+                    && has_answered(&status.node)
+            };
             statuses.iter().position(|status| status.as_ref().is_some_and(can))
         })?;
         let to_name = self.name(to);
