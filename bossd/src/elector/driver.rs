@@ -279,6 +279,11 @@ impl Driver {
                 Some(request) = self.operators.recv() => DriverEvent::Operator(request),
             };
             self.turn = clock::now();
+            if !matches!(event, DriverEvent::Time) {
+                // After a pause, another event can come before that of the timer, which is then set
+                // anew and never seen.
+                self.background.record_iteration(self.armed.elapsed(self.turn));
+            }
             self.handle(event, &cleaned);
         }
     }
