@@ -215,6 +215,11 @@ fn the_reader_of_a_pipe_gets_every_change_even_if_it_was_killed_meanwhile() {
     told("INSTANCE \"VI_1\" MASTER 100");
     let pid = fs::read_to_string(reader.with_extension("pid")).expect("it runs");
     kill(Pid::from_raw(pid.trim().parse().expect("a number")), Signal::SIGKILL).expect("ours");
+    // Until it has ended, it could still take a line from the pipe.
+    until("the end of the reader", || {
+        let stat = fs::read_to_string(format!("/proc/{}/stat", pid.trim())).unwrap_or_default();
+        (stat.is_empty() || stat.contains(") Z ")).then_some(())
+    });
     bed.client(boss.index).resign(&Resign { force: None }).expect("two others could");
     told("INSTANCE \"VI_1\" BACKUP 100");
     bed.node(boss.index).stop();
