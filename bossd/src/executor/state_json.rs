@@ -19,7 +19,7 @@ use crate::config::Config;
 use crate::hooks::plan::HookState;
 use writer::{Settling, Writer};
 
-/// How long a text without a boss is valid. The loop turns at least once a second.
+/// How long a text without a boss is valid. The loop turns about once a second.
 const LIVES: Span = Span::from_secs(3);
 
 /// A boss that the elector reported, and until when the report is valid.

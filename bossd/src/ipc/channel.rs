@@ -7,7 +7,7 @@ use std::io;
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use tokio::io::{AsyncRead, AsyncReadExt};
+use tokio::io::{AsyncRead, AsyncReadExt, BufReader};
 use tokio::sync::{mpsc, oneshot};
 
 use crate::state::extensions::to_bytes;
@@ -21,6 +21,8 @@ const MAX_FRAME: usize = 4 * 1024 * 1024;
 const QUEUE_LENGTH: usize = 4096;
 /// After a freeze of an hour, a process must still get every order that was sent meanwhile.
 const RESERVED: usize = 2048;
+/// The periodic messages are shorter, so one call reads each of them with its length.
+const READ_BUFFER: usize = 512;
 
 /// The sending side. Only [`Sender::written`] waits.
 #[derive(Debug)]
@@ -37,7 +39,7 @@ enum Queued<T> {
 
 #[derive(Debug)]
 pub struct Receiver<T> {
-    stream: ReadHalf,
+    stream: BufReader<ReadHalf>,
     of: std::marker::PhantomData<T>,
 }
 
@@ -52,7 +54,8 @@ where
     let (read, write) = halves::split(stream)?;
     let (queue, waiting) = mpsc::channel(QUEUE_LENGTH);
     tokio::spawn(write_all(write, waiting));
-    Ok((Sender { queue }, Receiver { stream: read, of: std::marker::PhantomData }))
+    let stream = BufReader::with_capacity(READ_BUFFER, read);
+    Ok((Sender { queue }, Receiver { stream, of: std::marker::PhantomData }))
 }
 
 async fn write_all<T: Serialize>(stream: WriteHalf, mut waiting: mpsc::Receiver<Queued<T>>) {

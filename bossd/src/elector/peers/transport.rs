@@ -51,7 +51,7 @@ pub(super) fn server(tls: &Tls) -> ServerConfig {
 pub(super) fn server_with(crypto: Arc<QuicServerConfig>) -> ServerConfig {
     let mut server = ServerConfig::with_crypto(Arc::new(LateAcks(crypto)));
     server
-        .transport_config(transport())
+        .transport_config(transport(LATER_KEEP_ALIVE))
         .migration(false)
         .max_incoming(MAX_INCOMING)
         .incoming_buffer_size(INCOMING_BUFFER)
@@ -62,15 +62,15 @@ pub(super) fn server_with(crypto: Arc<QuicServerConfig>) -> ServerConfig {
 /// Returns the configuration for an outgoing connection.
 pub(super) fn client(tls: &Tls) -> ClientConfig {
     let mut client = ClientConfig::new(Arc::new(LateAcks(Arc::clone(&tls.live().client))));
-    client.transport_config(transport());
+    client.transport_config(transport(KEEP_ALIVE));
     client
 }
 
-fn transport() -> Arc<TransportConfig> {
+fn transport(keep_alive: Duration) -> Arc<TransportConfig> {
     let mut transport = TransportConfig::default();
     transport
         .max_idle_timeout(Some(IDLE_TIMEOUT.try_into().expect("a second fits")))
-        .keep_alive_interval(Some(KEEP_ALIVE))
+        .keep_alive_interval(Some(keep_alive))
         .initial_rtt(INITIAL_RTT)
         .ack_frequency_config(Some(acks::request()))
         .congestion_controller_factory(Arc::new(WindowFloor))
@@ -91,8 +91,12 @@ fn transport() -> Arc<TransportConfig> {
 /// QUIC closes a connection after this time without packets. Failures are detected earlier, by the
 /// election.
 pub const IDLE_TIMEOUT: Duration = Duration::from_secs(1);
-/// Three keep-alives fit into the idle timeout, so two may be lost.
+/// The node that has dialled sends a keep-alive after this time without packets. QUIC repeats a lost
+/// one twice within the idle timeout.
 pub const KEEP_ALIVE: Duration = Duration::from_millis(300);
+/// The same for the other node. It is longer than a keep-alive and its late acknowledgement together.
+/// So in a local network, this node sends one only after a loss.
+const LATER_KEEP_ALIVE: Duration = Duration::from_millis(500);
 /// The first retransmission of a handshake follows after three times this value. It is short
 /// because the servers are near each other.
 const INITIAL_RTT: Duration = Duration::from_millis(50);

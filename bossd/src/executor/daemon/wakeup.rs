@@ -87,8 +87,9 @@ impl Daemon {
     }
 }
 
-/// The loop wakes at least this often, so that it notices a clock that jumps.
-const IDLE: Span = Span::from_secs(1);
+/// The loop wakes at least this often, so that it notices a clock that jumps. The elector's sign of
+/// life comes a little more often, so a follower wakes up only for that.
+const IDLE: Span = Span::from_millis(1_300);
 
 /// Stays pending without an elector.
 async fn next_message(elector: &mut Option<Elector>) -> Option<ToExecutor> {

@@ -148,7 +148,7 @@ fn configurations(tls: &Path) -> anyhow::Result<(ServerConfig, ClientConfig)> {
 }
 
 /// The transport settings of bossd that affect traffic and memory. Acknowledgements and timers are
-/// quinn's own.
+/// quinn's own, and both ends have the same keep-alive.
 fn transport() -> anyhow::Result<Arc<TransportConfig>> {
     let mut transport = TransportConfig::default();
     transport

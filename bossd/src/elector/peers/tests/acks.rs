@@ -5,7 +5,7 @@ use election::Span;
 use super::super::frame::Frame;
 use super::super::hello::{self, Hello, LATE_ACKS, WELCOME};
 use super::super::wire::kind;
-use super::bench::{Cluster, Node, Raw, free_address, hello_of, within};
+use super::bench::{Cluster, Node, Raw, free_address, hello_of, until, within};
 use super::frame;
 use crate::clock::pause;
 
@@ -42,6 +42,23 @@ async fn a_heartbeat_and_its_reply_are_the_only_packets() {
             alpha.received("beta").await;
             pause(Span::from_millis(60)).await.expect("a timer");
             if received() == before + 1 {
+                return;
+            }
+        }
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn only_the_node_that_has_dialled_keeps_an_idle_connection_alive() {
+    let (_alpha, beta) = connected(LATE_ACKS).await;
+    let frames = || beta.connection.stats();
+    // A busy machine can spoil a round.
+    within(async {
+        loop {
+            let before = frames();
+            until(|| frames().frame_tx.ping >= before.frame_tx.ping + 3).await;
+            if frames().frame_rx.ping == before.frame_rx.ping {
                 return;
             }
         }
