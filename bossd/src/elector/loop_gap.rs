@@ -3,17 +3,19 @@
 
 use election::Span;
 
+use super::view::copy_on_write::CopyOnWrite;
+
 /// The delays since the start of the elector.
 #[derive(Clone, Debug)]
 pub(super) struct LoopGaps {
     max: Span,
     /// The number of timers by their delay; see [`slot`].
-    late: [u64; SLOTS],
+    late: CopyOnWrite<[u64; SLOTS]>,
 }
 
 impl LoopGaps {
     pub(super) fn new() -> Self {
-        Self { max: Span::ZERO, late: [0; SLOTS] }
+        Self { max: Span::ZERO, late: [0; SLOTS].into() }
     }
 
     /// Records that an iteration took this long or began this late.

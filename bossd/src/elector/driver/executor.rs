@@ -37,7 +37,7 @@ impl Driver {
             ToElector::Trouble { with, why } => self.background.set_trouble(with, why),
             ToElector::Renewal(news) => self.handle_renewal_news(news),
             ToElector::Health(report) => {
-                self.background.checks = report.checks;
+                self.background.checks = report.checks.into();
                 let command = Command::SetHealth(report.health.into());
                 let _ = self.node.handle_command(clock::now(), 0, command);
             }

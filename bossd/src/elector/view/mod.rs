@@ -3,6 +3,7 @@
 
 mod checks;
 pub mod chronicle;
+pub mod copy_on_write;
 pub mod explain;
 pub mod hooks;
 pub mod member_log;

@@ -23,6 +23,7 @@ use rustls_pki_types::UnixTime;
 use tracing::warn;
 
 use super::chronicle::{Chronicle, Sight};
+use super::copy_on_write::CopyOnWrite;
 use super::member_log::MemberLog;
 use super::roles::ShortRoles;
 use super::saved_history::{SavedHistory, SavedTimes};
@@ -124,8 +125,8 @@ impl Picture {
 pub struct Background {
     pub(in crate::elector) config: Arc<Config>,
     /// The cluster-wide part of the file, as last read.
-    file: String,
-    certificates: Certificates,
+    file: Arc<str>,
+    certificates: CopyOnWrite<Certificates>,
     /// Problems on this server, as reported by the executor.
     troubles: BTreeMap<Part, String>,
     cluster: ClusterId,
@@ -133,7 +134,7 @@ pub struct Background {
     /// Whether this process cleans up after a dead executor.
     pub(in crate::elector) cleans_up: bool,
     runner: RunnerInUse,
-    pub(in crate::elector) hooks: HookList,
+    pub(in crate::elector) hooks: CopyOnWrite<HookList>,
     /// Whether this node's hooks fit into the cluster's fence window, or why not.
     room: Result<(), String>,
     /// An error while the host is about to sleep.
@@ -154,22 +155,22 @@ pub struct Background {
     chronicle: Chronicle,
     /// Why the last promote of this node failed, or `None` if it succeeded.
     pub(in crate::elector) promote_failed: Option<String>,
-    healths: Healths,
+    healths: CopyOnWrite<Healths>,
     candidates: Candidates,
-    presences: Presences,
+    presences: CopyOnWrite<Presences>,
     /// The problems of the members without a vote, as the leader tells them.
     told_troubles: Vec<(String, HealthAlarm)>,
-    pub(in crate::elector) member_log: MemberLog,
+    pub(in crate::elector) member_log: CopyOnWrite<MemberLog>,
     /// How this node looks for other servers.
     pub(in crate::elector) discovery: Vec<model::Discovery>,
     /// The checks of this server.
-    pub(in crate::elector) checks: Vec<model::Check>,
+    pub(in crate::elector) checks: CopyOnWrite<Vec<model::Check>>,
     /// The latest messages of operators, newest first.
     pub(in crate::elector) messages: Vec<Message>,
     /// The same for observers that are not members.
     said: Arc<Vec<Said>>,
     pub(in crate::elector) observers: Observers,
-    addresses: VirtualAddresses,
+    addresses: CopyOnWrite<VirtualAddresses>,
     pub(in crate::elector) short_roles: ShortRoles,
     /// What this node knows of the member that is a store; `None` if it does not ask it.
     pub(in crate::elector) store: Option<StoreFacts>,
@@ -182,15 +183,18 @@ impl Background {
             room: Ok(()),
             awake: Ok(()),
             timing: config.cluster.state.timing,
-            file: prepare::canonical(start).unwrap_or_else(|_| config.cluster.canonical.clone()),
+            file: prepare::canonical(start)
+                .unwrap_or_else(|_| config.cluster.canonical.clone())
+                .into(),
             config: Arc::new(config),
-            certificates: Certificates::new(start.tls.facts(UnixTime::now()).ok()),
+            certificates: Certificates::new(start.tls.facts(UnixTime::now()).ok()).into(),
             troubles: BTreeMap::new(),
             cluster,
             executor_pid: start.executor_pid,
             cleans_up: start.cleans_up,
             runner: start.runner.clone(),
-            hooks: HookList { ready: start.ready.clone(), files: Vec::new(), followers: None },
+            hooks: HookList { ready: start.ready.clone(), files: Vec::new(), followers: None }
+                .into(),
             alarm: None,
             fence_trouble: None,
             not_renewed: None,
@@ -199,17 +203,17 @@ impl Background {
             gaps: LoopGaps::new(),
             chronicle: Chronicle::new(clock::wall_s()),
             promote_failed: None,
-            healths: Healths::default(),
+            healths: CopyOnWrite::default(),
             candidates: Candidates::default(),
-            presences: Presences::default(),
+            presences: CopyOnWrite::default(),
             told_troubles: Vec::new(),
-            member_log: MemberLog::default(),
+            member_log: CopyOnWrite::default(),
             discovery: Vec::new(),
-            checks: start.health.checks.clone(),
+            checks: start.health.checks.clone().into(),
             messages: Vec::new(),
             said: Arc::default(),
             observers: Observers::None,
-            addresses: VirtualAddresses::default(),
+            addresses: CopyOnWrite::default(),
             short_roles: ShortRoles::default(),
             store: None,
         }
@@ -243,7 +247,7 @@ impl Background {
         file: String,
         certificate: CertFacts,
     ) -> Option<Result<(), String>> {
-        (self.config, self.file) = (Arc::new(config), file);
+        (self.config, self.file) = (Arc::new(config), file.into());
         self.certificates.own = Some(certificate);
         let timing = self.timing;
         self.set_timing(&timing)

@@ -171,7 +171,7 @@ impl Background {
             alarms: alarms.map(alarm).collect(),
             followers: self.hooks.followers,
             since_s: self.since_s,
-            checks: self.checks.clone(),
+            checks: self.checks.to_vec(),
             addresses: self.address_alarms(now, snapshot),
             score: snapshot.facts.health.score,
             observers: self.told_observers(),

@@ -94,7 +94,7 @@ mod tests {
     #[test]
     fn the_checks_of_each_member_count_for_its_priority_and_say_why_it_cannot_be_boss() {
         let mut background = background(Ok(()));
-        background.checks = vec![failing("haproxy", None)];
+        background.checks = vec![failing("haproxy", None)].into();
         let alpha =
             Health { checks: vec![failing("web", Some(-50))], score: Some(3), ..Health::default() };
         background.set_health(NodeId::new("alpha"), alpha);
@@ -105,7 +105,7 @@ mod tests {
         assert_eq!((alpha.effective_priority, alpha.score), (Some(150), Some(3)));
         let why = "its check haproxy fails: no such process";
         assert_eq!((status.this.eligible, status.this.why_not.as_deref()), (false, Some(why)));
-        assert_eq!(picture.health().checks, background.checks);
+        assert_eq!(picture.health().checks, *background.checks);
     }
 
     #[test]
