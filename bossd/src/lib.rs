@@ -13,6 +13,7 @@
 //! | store thread of the elector (`elector::store`) | the store with the third vote of two servers | nothing: carries out the requests of [`election::Proxy`] |
 //! | discovery thread of the elector ([`elector::discovery`]) | announcements of other servers | nothing: reports their addresses |
 //! | reload thread of each process, only during a reload | the new files, and the look-ups of their names | nothing: reports the files, or their errors |
+//! | program thread of each process, once it has led or acted ([`memory`]) | the disk with the program | nothing: keeps all code in memory |
 //! | log thread of each process ([`logging`]) | the journal or standard error | nothing |
 //! | helper threads of the executor (`blocking`, `periodic_check`, `look_ups`, `record` and others) | disks and programs that may hang | nothing: the main loop never waits for them |
 //! | network thread of the executor (`network`) | the kernel's messages about addresses and interfaces | nothing: sets, announces, restores and removes virtual addresses |
@@ -33,8 +34,10 @@ pub mod elector;
 pub mod executor;
 pub mod hooks;
 pub mod ipc;
+mod job_thread;
 pub mod journal;
 pub mod logging;
+pub mod memory;
 pub mod names;
 pub mod own_program;
 pub mod parent;

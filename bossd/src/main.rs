@@ -4,12 +4,15 @@ use std::process::ExitCode;
 
 use bossd::args::{ProgramMode, parse_args};
 use bossd::executor::runner::{gate, run_as};
-use bossd::{check, elector, executor, logging, names, store_check};
+use bossd::{check, elector, executor, logging, memory, names, store_check};
 
 fn main() -> ExitCode {
     logging::abort_on_panic();
     if let Some(call) = gate::asked_for() {
         return ExitCode::from(gate::run(call));
+    }
+    if let Some(layout) = memory::Layout::of_bossd() {
+        memory::set_layout(layout);
     }
     let args = parse_args();
     let status = match args.mode {

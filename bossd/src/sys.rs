@@ -1,7 +1,6 @@
 //! Direct system calls: to reboot this host by force, to drop capabilities, and to avoid waits for
-//! CPU and memory. A boss whose loop stops for the length of a lease loses the lease. So the
-//! election thread runs with realtime priority, and both processes lock their memory, where the
-//! limits allow it.
+//! the CPU. A boss whose loop stops for the length of a lease loses the lease. So the election
+//! thread runs with realtime priority, where the limits allow it.
 //!
 //! The permit's loop of the executor is not realtime. Its wait4(2) makes the kernel remove the
 //! child from /proc, and spins while another process reads that entry. A realtime thread would take
@@ -13,9 +12,8 @@ use std::io;
 
 use nix::errno::Errno;
 use nix::libc;
-use nix::sys::mman::{MlockAllFlags, mlockall};
 use nix::sys::reboot::{RebootMode, reboot};
-use nix::sys::resource::{RLIM_INFINITY, Resource, getrlimit};
+use nix::sys::resource::{Resource, getrlimit};
 use tracing::info;
 
 /// The priority among realtime processes: above all normal processes and below the kernel's
@@ -35,7 +33,7 @@ const CAPABILITIES_OF_THIS_THREAD: [u32; 2] = [0x2008_0522, 0];
 pub const DIRECTORIES: u64 = 1 << CAP_DAC_READ_SEARCH;
 /// The capability to use ports below 1024.
 pub const PORTS: u64 = 1 << CAP_NET_BIND_SERVICE;
-/// The capabilities for [`run_in_realtime`] and [`stay_in_memory`] where the limits are too low.
+/// The capabilities for [`run_in_realtime`] and for locked memory where the limits are too low.
 pub const NO_WAITS: u64 = 1 << CAP_SYS_NICE | 1 << CAP_IPC_LOCK;
 
 /// Returns whether this process can reboot the host. In a sandbox, root alone is not enough.
@@ -103,14 +101,6 @@ pub fn run_in_realtime() {
     }
 }
 
-/// Locks the memory of this process and logs whether that worked. `process` is its name in the log.
-pub fn stay_in_memory(process: &str) {
-    match lock_memory() {
-        Ok(()) => info!("the memory of the {process} is locked"),
-        Err(why) => info!("the memory of the {process} is not locked: {why}"),
-    }
-}
-
 /// Gives this thread realtime priority, or returns why that is not possible. Threads and processes
 /// that it starts do not inherit it. The thread must not wait for child processes.
 #[expect(unsafe_code, reason = "no safe wrapper of it is in nix")]
@@ -143,16 +133,9 @@ pub fn let_others_go_first() -> io::Result<()> {
     Ok(())
 }
 
-/// Locks pages only when they are used, so the process needs no more memory than before.
-fn lock_memory() -> Result<(), String> {
-    let (limit, _) = getrlimit(Resource::RLIMIT_MEMLOCK).map_err(|errno| errno.to_string())?;
-    // With a limit, the call succeeds but the stack of the next thread does not fit.
-    if limit != RLIM_INFINITY && !has_capability(CAP_IPC_LOCK) {
-        return Err(format!("limit {} KiB (LimitMEMLOCK=infinity in the unit)", limit / 1024));
-    }
-    let on_fault = MlockAllFlags::from_bits_retain(libc::MCL_ONFAULT);
-    let flags = MlockAllFlags::MCL_CURRENT | MlockAllFlags::MCL_FUTURE | on_fault;
-    mlockall(flags).map_err(|errno| errno.to_string())
+/// Returns whether this process can lock more memory than its limit allows.
+pub fn may_lock_memory() -> bool {
+    has_capability(CAP_IPC_LOCK)
 }
 
 /// Returns whether a capability is in effect.

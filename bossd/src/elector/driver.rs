@@ -50,6 +50,7 @@ use peer_frames::{BETWEEN_IGNORED, IGNORED_LINES};
 use crate::clock::{self, AlarmTimer};
 use crate::ipc::marker::OpenMarker;
 use crate::ipc::{self, ToElector, ToExecutor};
+use crate::memory::WholeProgram;
 use crate::{journal, sysexits};
 
 /// An event updates the status if it is older than this, so that its times are accurate.
@@ -140,6 +141,7 @@ pub struct Driver {
     /// The role that the executor was given last, and until when.
     role: Option<(Epoch, Moment)>,
     acting: Arc<Acting>,
+    whole_program: WholeProgram,
     tls: watch::Sender<TlsMaterial>,
     /// The end of the permit that the executor was given last.
     permitted: Moment,
@@ -228,6 +230,7 @@ impl Driver {
             copied: String::new(),
             marker,
             role: None,
+            whole_program: WholeProgram::default(),
             acting,
             tls,
             permitted: Moment::default(),

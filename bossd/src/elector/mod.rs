@@ -48,7 +48,7 @@ use crate::config::{Attach, Config};
 use crate::ipc::marker::{MarkerFile, OpenMarker};
 use crate::ipc::{self, Part, StartUp, ToElector, ToExecutor};
 use crate::state::directory::{Expect, Owner, StateDir, Storage};
-use crate::{clock, journal, logging, parent, sys, systemd};
+use crate::{clock, journal, logging, memory, parent, sys, systemd};
 use acting::Acting;
 use confine::Reachable;
 use control::{Access, COMMANDS_WAITING, Channels, ControlLimits};
@@ -211,7 +211,7 @@ async fn start_up(
     if realtime {
         // Only this thread runs in real time, because it runs the election.
         sys::run_in_realtime();
-        sys::stay_in_memory("elector");
+        memory::stay_in_memory("elector");
     }
     Ok(driver)
 }
@@ -315,7 +315,10 @@ fn assemble(
     let channels = Channels { commands, reloads, look_ups: look_ups.clone(), tokens, tasks };
     let (reports, reporter) = reports(pictures.clone(), to_executor.clone(), history);
     let (rights, limits) = (access.0.subscribe(), ControlLimits::default());
-    control::spawn(control, rights, limits, pictures.clone(), channels, reporter.run())
+    let chores = async {
+        tokio::join!(reporter.run(), memory::keep_giving_back());
+    };
+    control::spawn(control, rights, limits, pictures.clone(), channels, chores)
         .map_err(system("serving the control socket"))?;
     let (acting, tls) = (Arc::<Acting>::default(), watch::Sender::new(start.tls.clone()));
     if let Some(port) = http {

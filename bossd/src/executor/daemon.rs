@@ -55,6 +55,7 @@ use super::worker::keeper::WorkerKeeper;
 use crate::clock::{self, AlarmTimer};
 use crate::ipc::ToElector;
 use crate::ipc::marker::MarkerFile;
+use crate::memory::WholeProgram;
 use crate::systemd::{Extension, watchdog::Watchdog};
 use crate::{journal, sysexits};
 
@@ -90,6 +91,7 @@ pub struct Daemon {
     next_start: NextStart,
     target_watch: TargetWatch,
     records: Records,
+    whole_program: WholeProgram,
     /// The record that is being written. The machine's orders wait for it.
     recording: Option<Recording>,
     /// The epoch whose promote could not be recorded.
@@ -202,6 +204,7 @@ impl Daemon {
             next_start: NextStart::default(),
             target_watch,
             records,
+            whole_program: WholeProgram::default(),
             recording: None,
             unrecorded: None,
             addresses,
@@ -243,6 +246,7 @@ impl Daemon {
         self.configure_worker();
         loop {
             self.carry_out_orders();
+            self.keep_program_in_memory();
             self.share_demote_times();
             self.tell_run_directory();
             self.end_if_due();

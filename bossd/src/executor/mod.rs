@@ -56,7 +56,7 @@ use self::daemon::Signal;
 use self::environment::Environment;
 use self::error::{ExecutorError, system};
 use self::record::remembered;
-use crate::{clock, journal, logging, sys, sysexits, systemd};
+use crate::{clock, journal, logging, memory, sysexits, systemd};
 
 /// How long a start waits for the right time: as long as for an address that does not exist yet.
 const CLOCK: Span = Span::from_secs(10);
@@ -86,8 +86,9 @@ pub fn run(config: &Path, effects: Effects) -> u8 {
         block_on(async {
             let signals = signals().map_err(system("catching signals"))?;
             if environment.config.node.realtime {
-                sys::stay_in_memory("executor");
+                memory::stay_in_memory("executor");
             }
+            tokio::task::spawn_local(memory::keep_giving_back());
             let daemon = recovery::daemon(environment).await?;
             Ok(daemon.run(signals).await)
         })

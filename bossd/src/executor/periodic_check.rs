@@ -4,6 +4,12 @@
 use election::{Moment, Span};
 use tokio::sync::{Notify, oneshot};
 
+use crate::job_thread::JobThread;
+
+/// A check that runs at least this often keeps its thread. To start a thread costs more processor time
+/// than such a check, and to keep it costs memory.
+const OFTEN: Span = Span::from_secs(2);
+
 /// Notified whenever a check has ended.
 static ENDED: Notify = Notify::const_new();
 
@@ -20,12 +26,14 @@ pub(super) struct PeriodicCheck<T> {
     every: Span,
     next: Moment,
     running: Option<oneshot::Receiver<T>>,
+    /// The thread of the last check, if it is kept.
+    thread: Option<JobThread>,
 }
 
 impl<T: Send + 'static> PeriodicCheck<T> {
     /// The first check is due at once.
     pub(super) fn new(name: &'static str, every: Span) -> Self {
-        Self { name, every, next: Moment::default(), running: None }
+        Self { name, every, next: Moment::default(), running: None, thread: None }
     }
 
     /// Returns whether it is time to [`start`](Self::start) a check.
@@ -42,16 +50,20 @@ impl<T: Send + 'static> PeriodicCheck<T> {
     pub(super) fn start(&mut self, now: Moment, look: impl FnOnce() -> Option<T> + Send + 'static) {
         self.next = now.plus(self.every);
         let (seen, running) = oneshot::channel();
-        let thread = std::thread::Builder::new().name(self.name.to_owned());
-        let started = thread.spawn(move || {
+        // A check that still runs may hang, so the next one does not wait for it.
+        let kept = self.thread.take().filter(|_| self.running.is_none());
+        self.running = None;
+        // If the thread cannot be started, the next check tries again.
+        let Some(thread) = kept.or_else(|| JobThread::start(self.name).ok()) else { return };
+        thread.run(move || {
             match look() {
                 Some(it) => drop(seen.send(it)),
                 None => drop(seen),
             }
             ENDED.notify_one();
         });
-        // If the thread cannot be started, the next check tries again.
-        self.running = started.is_ok().then_some(running);
+        self.running = Some(running);
+        self.thread = (Span::ZERO < self.every && self.every <= OFTEN).then_some(thread);
     }
 
     /// Returns the result of a check that has ended since the last call.
@@ -63,9 +75,10 @@ impl<T: Send + 'static> PeriodicCheck<T> {
         seen.ok()
     }
 
-    /// Ignores the result of the running check, because it is out of date.
+    /// Ignores the result of the running check, because it is out of date. It may hang, so the
+    /// next check gets another thread.
     pub(super) fn forget(&mut self) {
-        self.running = None;
+        (self.running, self.thread) = (None, None);
     }
 }
 
@@ -102,5 +115,20 @@ mod tests {
         check.start(at(5_001), || None);
         assert_eq!(wait(&mut check), None, "nothing was seen");
         assert!(check.is_due(at(20_000)));
+    }
+
+    #[test]
+    fn a_frequent_check_keeps_its_thread_unless_that_may_hang() {
+        let mut check = PeriodicCheck::new("test", OFTEN);
+        let thread_of_next = |check: &mut PeriodicCheck<_>| {
+            check.start(at(1), || Some(std::thread::current().id()));
+            wait(check).expect("it was seen")
+        };
+        let first = thread_of_next(&mut check);
+        assert_eq!(thread_of_next(&mut check), first);
+        let (_go, wait_for) = std::sync::mpsc::channel();
+        check.start(at(1), move || wait_for.recv().ok());
+        check.forget();
+        assert_ne!(thread_of_next(&mut check), first);
     }
 }

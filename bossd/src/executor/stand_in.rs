@@ -29,7 +29,7 @@ use super::starter::Starter;
 use crate::config::Config;
 use crate::ipc::marker::MarkerFile;
 use crate::own_program::{OWN_PROGRAM, own_name};
-use crate::{journal, parent, sysexits, systemd};
+use crate::{journal, memory, parent, sysexits, systemd};
 
 /// The executor's handle. The stand-in waits as long as the executor lives.
 #[derive(Debug, Clone)]
@@ -197,6 +197,7 @@ fn wait_for_the_end(pipe: &impl AsFd) {
             tokio::select! {
                 _ = ended.recv() => {}
                 () = end_of(pipe) => {}
+                never = memory::keep_giving_back() => match never {},
             }
         }
     });

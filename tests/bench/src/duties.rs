@@ -52,6 +52,9 @@ fn start(settings: &Settings) -> Vec<Box<dyn Contender>> {
             all.push(Box::new(Keepalived::start("1 s", "1", USUAL, service)));
         }
     }
+    if settings.has("boss") {
+        all.push(Box::new(Boss::in_realtime(Service::Four)));
+    }
     all
 }
 

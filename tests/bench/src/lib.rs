@@ -4,6 +4,8 @@
 //! writes the tables. This file has what they share: medians, times from the nodes' logs, and the cost of a durable write.
 #![forbid(unsafe_code)]
 
+#[cfg(target_arch = "x86_64")]
+pub mod at_rest;
 pub mod client;
 pub mod contender;
 pub mod duties;

@@ -46,12 +46,22 @@ struct Arguments {
     /// Measure nothing; write the tables again from results.json.
     #[arg(long, conflicts_with = "quick")]
     tables: bool,
+    /// Measure nothing; find the functions that bossd runs at rest, and write bossd/at-rest.txt.
+    #[cfg(target_arch = "x86_64")]
+    #[arg(long, conflicts_with_all = ["quick", "tables"])]
+    at_rest: bool,
 }
 
 fn main() -> anyhow::Result<ExitCode> {
     let arguments = Arguments::parse();
     if arguments.tables {
         table::write_all(&Results::read(&results_file())?)?;
+        return Ok(ExitCode::SUCCESS);
+    }
+    #[cfg(target_arch = "x86_64")]
+    if arguments.at_rest {
+        take_down_at_the_end();
+        bench::at_rest::write_list()?;
         return Ok(ExitCode::SUCCESS);
     }
     let settings = settings(&arguments);

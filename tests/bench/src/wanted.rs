@@ -66,12 +66,14 @@ pub fn judge(results: &Results) -> Vec<Verdict> {
     let four = format!("{LAN}{FOUR}");
     let worker = "boss lan, 4 addresses, 4 checks: memory of the worker";
     limit(duties::PART, &four, &duties::memory("worker"), 3.0, worker, " MB");
-    for role in ["boss", "follower"] {
-        let title = format!("boss lan, 4 addresses, 4 checks: memory of a {role}");
-        limit(duties::PART, &four, &duties::memory(role), 6.0, &title, " MB");
+    for name in [four, format!("{LAN}, realtime{FOUR}")] {
+        for role in ["boss", "follower"] {
+            let title = format!("{name}: memory of a {role}");
+            limit(duties::PART, &name, &duties::memory(role), 6.0, &title, " MB");
+        }
+        let title = format!("{name}: CPU of a follower");
+        limit(duties::PART, &name, &duties::cpu("follower"), 0.4, &title, " %");
     }
-    let follower = "boss lan, 4 addresses, 4 checks: CPU of a follower";
-    limit(duties::PART, &four, &duties::cpu("follower"), 0.4, follower, " %");
     verdicts.extend(results.part(client::PART).into_iter().flat_map(medians));
     verdicts.extend(lost_host(results));
     verdicts.extend(results.part(duties::PART).into_iter().flat_map(growths));

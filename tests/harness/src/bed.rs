@@ -76,6 +76,16 @@ impl Bed {
         bed
     }
 
+    /// Gives a node the default of the product: realtime priority and locked memory, where the limits
+    /// allow it. Call it before the node starts.
+    pub fn allow_realtime(&self, index: usize) {
+        let file = self.node(index).dir.join("node.toml");
+        let text = fs::read_to_string(&file).expect("a node's own file");
+        let auto = text.replace("realtime = \"off\"", "realtime = \"auto\"");
+        assert_ne!(text, auto);
+        fs::write(file, auto).expect("written");
+    }
+
     /// Makes the witnesses of all nodes write to this log instead.
     pub fn witness_into(&self, log: &Path) {
         for index in 0..self.size() {

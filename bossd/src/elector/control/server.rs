@@ -69,7 +69,8 @@ impl Default for ControlLimits {
 }
 
 /// Serves `listener` on a new thread until the receiver of `commands` is dropped. The thread also
-/// runs `reporter`, which needs the same statuses ([`crate::elector::view::reports`]).
+/// runs `chores`, such as the reports, which need the same statuses
+/// ([`crate::elector::view::reports`]).
 ///
 /// The thread returns an error only if the system has no descriptors or memory at the start.
 pub fn spawn(
@@ -78,11 +79,11 @@ pub fn spawn(
     limits: ControlLimits,
     pictures: watch::Receiver<Arc<Picture>>,
     channels: Channels,
-    reporter: impl Future<Output = ()> + Send + 'static,
+    chores: impl Future<Output = ()> + Send + 'static,
 ) -> io::Result<thread::JoinHandle<io::Result<()>>> {
     thread::Builder::new().name("control".to_owned()).spawn(move || {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
-        runtime.spawn(reporter);
+        runtime.spawn(chores);
         runtime.block_on(serve(listener, access, limits, pictures, channels))
     })
 }

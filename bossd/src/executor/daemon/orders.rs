@@ -3,6 +3,7 @@
 //! the orders after a record wait for it.
 
 use std::io;
+use std::time::Duration;
 
 use election::{Epoch, ExecutorAlarm, Marker, Moment, Order, Permit, Span};
 use tokio::sync::oneshot;
@@ -16,6 +17,8 @@ use crate::{journal, sysexits};
 
 /// If the run directory does not answer within this time, the node does not promote.
 const PATIENCE: Span = Span::from_secs(2);
+/// The same for the disk with the program. It is shorter, so that the log names the right disk.
+const READING: Duration = Duration::from_millis(1_500);
 /// How long to wait before a record that could not be written is tried again.
 const AGAIN: Span = Span::from_secs(1);
 
@@ -90,6 +93,11 @@ impl Daemon {
         self.recording.is_none() && self.machine.borrow().is_idle()
     }
 
+    /// Keeps all code in memory while this node has something to give up.
+    pub(super) fn keep_program_in_memory(&mut self) {
+        self.whole_program.set_needed(!self.is_at_rest() || self.transitions.has_role());
+    }
+
     fn carry_out(&mut self, order: &Order) {
         match *order {
             Order::MarkActing(permit) => self.mark_acting(permit),
@@ -129,11 +137,16 @@ impl Daemon {
         }
     }
 
-    /// X5: written before the first effect.
+    /// X5: written before the first effect, and after the code for the demote is in memory.
     fn mark_acting(&mut self, permit: Permit) {
-        let marker = self.marker.clone();
+        self.keep_program_in_memory();
+        let (marker, is_in_memory) = (self.marker.clone(), self.whole_program.wait(READING));
         let written = self.records.ask(move || {
-            let result = marker.write_acting(permit);
+            let result = if is_in_memory() {
+                marker.write_acting(permit)
+            } else {
+                Err(io::Error::other("the disk that holds the program bossd does not answer"))
+            };
             // The record may have reached the disk despite an error.
             let says_acting = !matches!(marker.read(), Marker::Idle { .. } | Marker::Missing);
             Recorded { result, says_acting }

@@ -3,33 +3,26 @@
 //! it.
 
 use std::io;
-use std::sync::mpsc;
-use std::thread;
 
 use tokio::sync::oneshot;
 
-type RecordJob = Box<dyn FnOnce() + Send>;
+use crate::job_thread::JobThread;
 
 /// A handle to the thread.
 #[derive(Debug, Clone)]
 pub(crate) struct Records {
-    jobs: mpsc::Sender<RecordJob>,
+    thread: JobThread,
 }
 
 impl Records {
     /// Starts the thread. It ends when the last handle is dropped and everything is written.
     pub(crate) fn start() -> io::Result<Self> {
-        let (jobs, waiting) = mpsc::channel::<RecordJob>();
-        thread::Builder::new()
-            .name("records".to_owned())
-            .spawn(move || waiting.into_iter().for_each(|job| job()))?;
-        Ok(Self { jobs })
+        Ok(Self { thread: JobThread::start("records")? })
     }
 
     /// Runs `job` after all earlier ones.
     pub(crate) fn write(&self, job: impl FnOnce() + Send + 'static) {
-        // The thread runs as long as there is a handle.
-        let _ = self.jobs.send(Box::new(job));
+        self.thread.run(job);
     }
 
     /// The same, but returns the result of `job`.
@@ -45,6 +38,8 @@ impl Records {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::mpsc;
+
     use super::*;
 
     #[test]

@@ -277,6 +277,11 @@ impl Transitions {
         self.role.held.as_ref().map(|held| (held.until, held.fence))
     }
 
+    /// Returns whether this node has a role, or is still giving one up.
+    pub(in crate::executor) fn has_role(&self) -> bool {
+        self.role.held.is_some() || self.role.ending.is_some()
+    }
+
     /// Returns when the loop has to look at the role again.
     pub(in crate::executor) fn role_wake(&self) -> Option<Moment> {
         let is_ended = |ending: &&EndingRole| matches!(ending.tasks, EndingTasks::Ended);

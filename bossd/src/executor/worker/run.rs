@@ -18,7 +18,7 @@ use super::{checks, rest, score, store_program, tasks};
 use crate::config::{self, Config};
 use crate::executor::runner::gate::give_up_oom_score;
 use crate::executor::runner::tree::{Spared, become_subreaper, kill_leftovers, reap_adopted};
-use crate::{ipc, journal, logging, parent, sysexits};
+use crate::{ipc, journal, logging, memory, parent, sysexits};
 
 /// Takes the news for the executor.
 pub(super) type News = mpsc::UnboundedSender<FromWorker>;
@@ -86,6 +86,7 @@ async fn serve() -> io::Result<()> {
     let (news, mut told) = mpsc::unbounded_channel();
     let spared = Spared::default();
     let mut works = works(&news, &spared);
+    tokio::task::spawn_local(memory::keep_giving_back());
     let mut beat = pin!(rest(Span::ZERO));
     loop {
         tokio::select! {

@@ -36,11 +36,19 @@ pub struct Boss {
 
 /// A directory in memory.
 const MEMORY: &str = "/dev/shm";
+/// The name of the contender of [`Boss::in_realtime`].
+const REALTIME: &str = "lan, realtime";
 
 impl Boss {
     /// Starts three nodes with these lines of `[timing]`.
     pub fn start(name: &'static str, timing: &'static str, service: Service) -> Self {
         Self::start_on(Arc::new(done(Lan::new(HOSTS))), 0, None, (name, timing, service))
+    }
+
+    /// The same with realtime priority and locked memory, as the packaged service has them. The
+    /// other contenders on the machine then get the processor later.
+    pub fn in_realtime(service: Service) -> Self {
+        Self::start(REALTIME, "profile = \"lan\"", service)
     }
 
     /// Starts a further cluster on the same hosts, which runs the same copies of the binary.
@@ -84,6 +92,9 @@ impl Boss {
         let mut all = Self { name, timing, service, bed, lan, binaries, _runs: runs };
         for host in 0..HOSTS {
             fs::create_dir(all.bed.node(host).dir.join(HEALTH)).expect("our own directory");
+            if name == REALTIME {
+                all.bed.allow_realtime(host);
+            }
             all.run(host);
         }
         all
@@ -150,9 +161,11 @@ impl Contender for Boss {
     fn configured(&self) -> String {
         format!(
             "`[timing] {}`, three voters of equal rights, one hook that writes down its calls{}, \
-             runner `direct`, electors as root, the run directory in memory as `/run` is, `hold-off = \"1s\"`",
+             runner `direct`, electors as root, the run directory in memory as `/run` is, `hold-off = \"1s\"`, \
+             `realtime = \"{}\"`",
             self.timing.replace('\n', ", "),
-            self.service.configured()
+            self.service.configured(),
+            if self.name == REALTIME { "auto" } else { "off" }
         )
     }
 

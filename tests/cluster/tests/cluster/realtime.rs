@@ -17,11 +17,7 @@ const SCHED_RR: &str = "2";
 #[test]
 fn a_node_is_realtime_and_stays_in_memory_where_it_may_and_says_why_where_not() {
     let mut bed = Bed::prepare(&three());
-    let file = bed.node(0).dir.join("node.toml");
-    let text = fs::read_to_string(&file).expect("a node's own file");
-    let auto = text.replace("realtime = \"off\"", "realtime = \"auto\"");
-    assert_ne!(text, auto);
-    fs::write(file, auto).expect("written");
+    bed.allow_realtime(0);
     bed.start_all().expect("started");
     let boss = bed.boss();
 

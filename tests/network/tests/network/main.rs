@@ -14,6 +14,7 @@ mod hooks;
 mod load_balancer;
 mod lost_address;
 mod members;
+mod memory;
 mod names;
 mod own_address;
 mod partitions;

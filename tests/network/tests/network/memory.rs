@@ -1,0 +1,73 @@
+//! Which code is in memory, by the word of the kernel. This needs no network of its own, but the release
+//! build, which `tests/run` gives to this suite.
+
+use std::fs;
+
+use harness::{Bed, bossd, until};
+
+/// The code of bossd in a process, in kilobytes.
+#[derive(Debug, Default)]
+struct Code {
+    all: u64,
+    in_memory: u64,
+    /// In ranges that have a lock, whether they were used or not.
+    locked: u64,
+}
+
+#[test]
+fn the_boss_locks_all_its_code_and_a_follower_gives_back_what_it_does_not_run() {
+    let program = fs::read(bossd()).expect("it was built");
+    if !program.windows(SECTION.len()).any(|bytes| bytes == SECTION) {
+        return println!("SKIPPED the_boss_locks_all_its_code: BOSSD is no release build");
+    }
+    if !crate::allowed() {
+        return;
+    }
+    let mut bed = Bed::prepare(&harness::plan(&["alpha", "beta", "gamma"]));
+    (0..3).for_each(|node| bed.allow_realtime(node));
+    bed.start_all().expect("started");
+    let first = bed.boss();
+    let is_whole = |code: &Code| code.in_memory == code.all && code.locked == code.all;
+    let code = code_of(&bed, first.index);
+    assert!(is_whole(&code), "{code:?}");
+
+    let resign = control::interface::Resign { force: None };
+    until("a resignation that is accepted", || bed.client(first.index).resign(&resign).ok());
+    let second = bed.boss_after(&first);
+    until("a former boss with less than half of its code", || {
+        let code = code_of(&bed, first.index);
+        (code.locked > code.all / 10 && code.locked.max(code.in_memory) < code.all / 2)
+            .then_some(())
+    });
+    // The new boss has tried to give back its code at the same time.
+    let code = code_of(&bed, second.index);
+    assert!(is_whole(&code), "{code:?}");
+    bed.judge(Some(&second));
+}
+
+/// Reads the ranges of the executor, see proc_pid_smaps(5).
+fn code_of(bed: &Bed, node: usize) -> Code {
+    let executor = bed.node(node).executor().expect("it runs");
+    let ranges = fs::read_to_string(format!("/proc/{executor}/smaps")).expect("it runs");
+    let (mut code, mut is_code, mut size) = (Code::default(), false, 0);
+    for line in ranges.lines() {
+        let words: Vec<_> = line.split_whitespace().collect();
+        let number = |text: &str| text.parse::<u64>().expect("a number of kB");
+        match words[..] {
+            [range, rights, ..] if range.contains('-') => {
+                is_code = rights == "r-xp" && line.ends_with("/bossd");
+            }
+            ["Size:", kb, _] if is_code => {
+                size = number(kb);
+                code.all += size;
+            }
+            ["Rss:", kb, _] if is_code => code.in_memory += number(kb),
+            ["VmFlags:", ref flags @ ..] if is_code && flags.contains(&"lo") => code.locked += size,
+            _ => {}
+        }
+    }
+    code
+}
+
+/// Only a program with the layout of `bossd/build.rs` has a section of this name.
+const SECTION: &[u8] = b"\0.at_rest\0";
