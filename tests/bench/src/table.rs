@@ -407,8 +407,7 @@ fn short(results: &Results) -> Option<String> {
         "\nTimes run from the fault to the start of the next master's action: medians of {} runs, each host in its\n\
          own network namespace ({}). A client of the virtual address waits\n\
          from its first lost request or ping to the next answer: medians of {} runs.\n\
-         Memory: the largest of the three hosts after many failovers, without locked memory. With it, which\n\
-         is the default, a boss needs about twice as much as a follower.\n\
+         Memory: the largest of the three hosts after many failovers.\n\
          CPU: when idle. Unwanted failovers: in {} minutes with all processors busy and {} % packet loss.\n\
          [tests/bench/RESULTS.md](tests/bench/RESULTS.md) has the method, the configurations and the spread; `cargo\n\
          run --release -p bench` measures your machine.",
