@@ -1,7 +1,10 @@
-//! The worst inputs take little memory. This is the only test of its program, because the kernel
-//! counts for the whole process.
+//! The worst inputs take little memory. This is the only test of its program, because the allocator
+//! counts for the whole process. The kernel's count would differ from run to run, by the gaps in the heap.
+#![expect(unsafe_code, reason = "an allocator is unsafe")]
 
+use std::alloc::{GlobalAlloc, Layout, System};
 use std::fs;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use keepalived_conf::files::Disk;
 use keepalived_conf::finding::Kind;
@@ -9,13 +12,48 @@ use keepalived_conf::meaning;
 use keepalived_conf::read::read;
 
 /// Without the limits of the reader, some of these inputs would take gigabytes.
-const MOST_KB: u64 = 10_000;
+const MOST_KB: usize = 10_000;
 
-/// Returns the most memory that this process has had so far, in kilobytes.
-fn peak_kb() -> u64 {
-    let status = fs::read_to_string("/proc/self/status").expect("Linux");
-    let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).expect("it is counted");
-    line.split_whitespace().next().and_then(|size| size.parse().ok()).expect("a number")
+/// Counts the bytes that are allocated, and the most that there were.
+struct Counting {
+    now: AtomicUsize,
+    most: AtomicUsize,
+}
+
+#[global_allocator]
+static HEAP: Counting = Counting { now: AtomicUsize::new(0), most: AtomicUsize::new(0) };
+
+impl Counting {
+    fn add(&self, bytes: usize) {
+        let before = self.now.fetch_add(bytes, Ordering::Relaxed);
+        self.most.fetch_max(before + bytes, Ordering::Relaxed);
+    }
+
+    /// Returns the result of the work, and the most kilobytes that it took at a time.
+    fn measure<T>(&self, work: impl FnOnce() -> T) -> (T, usize) {
+        let before = self.now.load(Ordering::Relaxed);
+        self.most.store(before, Ordering::Relaxed);
+        (work(), (self.most.load(Ordering::Relaxed) - before) / 1024)
+    }
+}
+
+// SAFETY: each call goes unchanged to the allocator of the system.
+unsafe impl GlobalAlloc for Counting {
+    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        self.add(layout.size());
+        unsafe { System.alloc(layout) }
+    }
+
+    unsafe fn dealloc(&self, at: *mut u8, layout: Layout) {
+        self.now.fetch_sub(layout.size(), Ordering::Relaxed);
+        unsafe { System.dealloc(at, layout) }
+    }
+
+    unsafe fn realloc(&self, at: *mut u8, layout: Layout, size: usize) -> *mut u8 {
+        self.now.fetch_sub(layout.size(), Ordering::Relaxed);
+        self.add(size);
+        unsafe { System.realloc(at, layout, size) }
+    }
 }
 
 /// Returns a configuration with so many instances and virtual servers.
@@ -50,9 +88,13 @@ fn usual(instances: usize, servers: usize) -> String {
 fn no_input_takes_much_memory() {
     let home = tempfile::tempdir().expect("a directory");
     let path = home.path().join("keepalived.conf");
-    let server_of = |text: &str| {
+    let server_of = |text: &str, what: &str| {
         fs::write(&path, text).expect("our own directory");
-        meaning::of(&read(&Disk, &path, Some("alpha")).expect("it is there"))
+        let (server, taken) =
+            HEAP.measure(|| meaning::of(&read(&Disk, &path, Some("alpha")).expect("it is there")));
+        println!("{what} takes {taken} kB");
+        assert!(taken > 0 && taken < MOST_KB, "{what} takes {taken} kB");
+        server
     };
     let many = "~SEQ(a, 0, 99999999) ~SEQ(b, 0, 255)";
     let long = format!("vrrp_script s {{\nscript \"/x {}\"\n}}\n", "a ".repeat(3000));
@@ -77,21 +119,11 @@ fn no_input_takes_much_memory() {
     ];
     let large = usual(255, 300);
     assert!(large.lines().count() > 10_000);
-    // The kernel also counts the code, when it first runs.
-    drop(server_of(&usual(1, 1)));
-    let before = peak_kb();
-    let check = |what: &str| {
-        let taken = peak_kb().saturating_sub(before);
-        println!("at most {taken} kB up to {what}");
-        assert!(taken < MOST_KB, "{what} takes {taken} kB");
-    };
     for (index, text) in too_much.iter().enumerate() {
-        let is_told = server_of(text).findings.iter().any(|it| it.kind == Kind::Lost);
-        assert!(is_told, "input {index} reaches no limit");
-        check(&format!("input {index}"));
+        let findings = server_of(text, &format!("input {index}")).findings;
+        assert!(findings.iter().any(|it| it.kind == Kind::Lost), "input {index} reaches no limit");
     }
-    let server = server_of(&large);
+    let server = server_of(&large, "the large configuration");
     assert_eq!((server.instances.len(), server.balancing.len()), (255, 300));
     assert!(server.findings.iter().all(|it| it.kind != Kind::Lost), "{:?}", server.findings);
-    check("the large configuration");
 }
