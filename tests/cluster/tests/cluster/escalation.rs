@@ -39,7 +39,9 @@ kill) : >"$d/ended-stubborn.service" ;;
 esac
 "#;
 
-fn start(target: &str) -> (Bed, Acting, TempDir) {
+/// `seconds` is the time for the escalation. A test that needs its last quarter, which is for the kills,
+/// must give more: a busy machine may need a second for a few calls of systemctl.
+fn start(target: &str, seconds: u32) -> (Bed, Acting, TempDir) {
     let at = tempfile::tempdir().expect("a directory");
     let program = at.path().join("systemctl");
     fs::write(&program, SYSTEMCTL).expect("ours");
@@ -54,14 +56,14 @@ fn start(target: &str) -> (Bed, Acting, TempDir) {
     };
     let places: Vec<_> = held.iter().map(place).collect();
     drop(held);
-    // Much time, so that a busy machine cannot fail the tests.
-    let timing = "profile = \"lan\"\nfence-window = \"4s\"".to_owned();
+    let timing = format!("profile = \"lan\"\nfence-window = \"{}ms\"", seconds * 1_400);
     let mut bed = Bed::prepare_at(&Plan { timing, ..jobs() }, &places);
     for index in 0..bed.size() {
         // [hooks] is the last section of the file.
         let file = OpenOptions::new().append(true).open(bed.node(index).dir.join("node.toml"));
-        let line = b"on-fence-failure = \"stop-units\"\nescalation-timeout = \"2500ms\"\n";
-        file.and_then(|mut file| file.write_all(line)).expect("appended");
+        let line =
+            format!("on-fence-failure = \"stop-units\"\nescalation-timeout = \"{seconds}s\"\n");
+        file.and_then(|mut file| file.write_all(line.as_bytes())).expect("appended");
     }
     bed.start_all().expect("started");
     let boss = bed.boss();
@@ -82,7 +84,7 @@ fn cannot_let_go(bed: &Bed, boss: &Acting) {
 #[test]
 fn an_escalation_stops_and_kills_the_units_so_that_the_next_boss_need_not_wait() {
     let (mut bed, first, at) =
-        start("ConsistsOf=polite.service\nWants=network.target stubborn.service\n");
+        start("ConsistsOf=polite.service\nWants=network.target stubborn.service\n", 10);
     cannot_let_go(&bed, &first);
     bed.logged(first.index, "the units of boss.target are inactive: polite.service, stubborn");
     let second = bed.boss_after(&first);
@@ -100,7 +102,7 @@ fn an_escalation_stops_and_kills_the_units_so_that_the_next_boss_need_not_wait()
 
 #[test]
 fn an_escalation_does_not_need_the_answer_of_a_busy_service_manager() {
-    let (mut bed, first, at) = start("ConsistsOf=polite.service\n");
+    let (mut bed, first, at) = start("ConsistsOf=polite.service\n", 3);
     let followers = bed.node(first.index).dir.join("run/followers");
     fs::write(followers, "polite.service\n").expect("ours");
     fs::write(at.path().join("busy"), "").expect("ours");
@@ -114,7 +116,7 @@ fn an_escalation_does_not_need_the_answer_of_a_busy_service_manager() {
 
 #[test]
 fn an_escalation_without_a_unit_to_stop_does_not_release_the_claim() {
-    let (mut bed, first, at) = start("ConsistsOf=\nWants=network.target\n");
+    let (mut bed, first, at) = start("ConsistsOf=\nWants=network.target\n", 3);
     cannot_let_go(&bed, &first);
     bed.logged(first.index, "no unit follows boss.target: nothing could be stopped");
     bed.logged(first.index, "the job may still be active on this node");
