@@ -116,6 +116,7 @@ impl Manager {
         let script = server.home.join("systemctl");
         fs::write(&script, SYSTEMCTL)?;
         fs::set_permissions(&script, Permissions::from_mode(0o755))?;
+        fs::write(server.home.join("groups"), mounts_of_groups()?)?;
         let pipe = server.home.join("calls");
         mkfifo(pipe.as_path(), Mode::S_IRWXU)?;
         // Open for both, so that neither side waits for the other one.
@@ -280,6 +281,13 @@ fn make_group() -> Result<PathBuf, String> {
     Ok(group)
 }
 
+/// Returns the mounts of the control groups, in the format of fstab(5).
+fn mounts_of_groups() -> io::Result<String> {
+    let is_of_groups =
+        |line: &&str| line.split(' ').nth(1).is_some_and(|at| at.starts_with("/sys/fs/cgroup"));
+    Ok(fs::read_to_string("/proc/mounts")?.split_inclusive('\n').filter(is_of_groups).collect())
+}
+
 /// Removes a group and those in it, if their processes have ended.
 fn remove_group(group: &Path) {
     for entry in fs::read_dir(group).into_iter().flatten().flatten() {
@@ -299,12 +307,14 @@ const TURN: Duration = Duration::from_millis(2);
 
 /// Makes a host look as if systemd had booted it, with a unit that is linked to the target. The
 /// mounts are seen only by what this starts, because `ip netns exec` has its own mount namespace.
+/// That lacks the control groups. Without them, bossd would check each process of this machine.
 const HOST: &str = "\
 if test -e systemd/calls; then
     mount -t tmpfs none /run/systemd &&
         mkdir -p /run/systemd/system/boss.target.wants &&
         : >/run/systemd/system/boss.target.wants/job.service &&
         mount --bind systemd /usr/local/sbin || exit 1
+    mount --all --fstab systemd/groups --options X-mount.mkdir
     export PATH=\"/usr/local/sbin:$PATH\"
 fi
 exec \"$@\"";

@@ -33,7 +33,7 @@ impl Processes {
 
     #[cfg(test)]
     pub(super) fn at(proc: &std::path::Path) -> Self {
-        Self { groups: ManagerGroups::at(proc) }
+        Self { groups: ManagerGroups::at(proc, proc) }
     }
 
     /// Returns the running processes of units that follow the boss, whatever systemd reports about

@@ -1,11 +1,16 @@
 //! Finds the unit of a process by the path of its control group, in every hierarchy. This needs no
 //! mount points, and works even if the service manager has forgotten an inactive unit. Units of
 //! another manager, such as a container's or a user's, are not mistaken for units of the same name
-//! on this host.
+//! on this host. Where the groups are mounted, their [`directories`] tell which processes to check.
 #![allow(clippy::disallowed_methods, reason = "nothing here runs on the permit's loop")]
+
+mod directories;
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+use directories::Directories;
 
 /// The control groups of this host's service manager.
 #[derive(Debug, Clone)]
@@ -13,30 +18,47 @@ pub struct ManagerGroups {
     proc: PathBuf,
     /// For each hierarchy, the path below which the manager's groups are.
     roots: Vec<(String, String)>,
+    directories: Option<Directories>,
 }
 
 impl ManagerGroups {
-    /// Reads `/proc`.
+    /// Reads the files of the kernel.
     pub fn here() -> Self {
-        Self::at(Path::new("/proc"))
+        Self::at(Path::new("/proc"), Path::new("/sys/fs/cgroup"))
     }
 
-    /// Reads another directory with the format of `/proc`.
-    pub fn at(proc: &Path) -> Self {
+    /// Reads other directories with the same formats.
+    pub fn at(proc: &Path, mounts: &Path) -> Self {
         let of_manager = fs::read_to_string(proc.join("1/cgroup")).unwrap_or_default();
-        let roots = trees(&of_manager).map(|(tree, path)| {
-            // The manager's own process is in a group below this one, if not in this one.
-            let root = path.strip_suffix("/init.scope").unwrap_or(path).trim_end_matches('/');
-            (tree.to_owned(), root.to_owned())
-        });
-        Self { proc: proc.to_owned(), roots: roots.collect() }
+        let roots = trees(&of_manager).map(|(tree, path)| (tree.into(), root_of(path).into()));
+        let directories = Directories::find(mounts, &of_manager);
+        Self { proc: proc.to_owned(), roots: roots.collect(), directories }
     }
 
-    /// Returns the processes of all units whose names are `wanted`, each with its unit.
+    /// Returns the processes of all units whose names are `wanted`, each with its unit. Those that
+    /// are ending may be left out, but only if there are others.
     pub fn members(&self, wanted: impl Fn(&str) -> bool) -> Vec<(i32, String)> {
+        let among = |pids: Vec<i32>| -> Vec<_> {
+            pids.into_iter().filter_map(|pid| Some((pid, self.unit_of(pid, &wanted)?))).collect()
+        };
+        let begun = Instant::now();
+        while let Some(Ok(listed)) = self.directories.as_ref().map(|all| all.list(&wanted)) {
+            let members = among(Vec::from_iter(listed.pids));
+            if !members.is_empty() || !listed.is_populated {
+                return members;
+            }
+            // Only processes that end are left, so this delays no kill.
+            if begun.elapsed() >= TO_END {
+                break;
+            }
+            std::thread::sleep(BETWEEN_LOOKS);
+        }
+        among(self.all_processes())
+    }
+
+    fn all_processes(&self) -> Vec<i32> {
         let Ok(processes) = fs::read_dir(&self.proc) else { return Vec::new() };
-        let pids = processes.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok());
-        pids.filter_map(|pid| Some((pid, self.unit_of(pid, &wanted)?))).collect()
+        processes.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok()).collect()
     }
 
     /// Returns whether a process is in a unit whose name is `wanted`; false if it has ended.
@@ -96,11 +118,28 @@ fn units(path: &str) -> impl Iterator<Item = &str> {
         if ended {
             return None;
         }
-        ended = part.strip_suffix(".slice").is_none();
-        // systemd adds an underscore if a name could be mistaken for a file of the kernel.
-        Some(part.strip_prefix('_').unwrap_or(part))
+        ended = !is_slice(part);
+        Some(unit_of_group(part))
     })
 }
+
+fn is_slice(group: &str) -> bool {
+    group.strip_suffix(".slice").is_some()
+}
+
+/// systemd adds an underscore if a name could be mistaken for a file of the kernel.
+fn unit_of_group(group: &str) -> &str {
+    group.strip_prefix('_').unwrap_or(group)
+}
+
+/// Returns the path below which the manager's groups are. `path` is the group of its own process.
+fn root_of(path: &str) -> &str {
+    path.strip_suffix("/init.scope").unwrap_or(path).trim_end_matches('/')
+}
+
+/// Most processes end much faster.
+const TO_END: Duration = Duration::from_millis(10);
+const BETWEEN_LOOKS: Duration = Duration::from_millis(1);
 
 #[cfg(test)]
 mod tests {
@@ -113,7 +152,7 @@ mod tests {
             fs::create_dir(home.path().join(pid)).expect("a directory");
             fs::write(home.path().join(pid).join("cgroup"), text).expect("writable");
         }
-        let found = ManagerGroups::at(home.path()).members(|name| name == unit);
+        let found = ManagerGroups::at(home.path(), home.path()).members(|name| name == unit);
         assert!(found.iter().all(|(pid, name)| *pid == 7 && name == unit), "{found:?}");
         !found.is_empty()
     }
@@ -143,6 +182,32 @@ mod tests {
         assert!(!has(first, user, "a.service"));
         let first = "0::/machine.slice/x.scope/init.scope\n";
         assert!(has(first, "0::/machine.slice/x.scope/system.slice/a.service\n", "a.service"));
+    }
+
+    #[test]
+    fn other_processes_are_checked_only_if_the_groups_cannot_list_theirs() {
+        let home = tempfile::tempdir().expect("a directory");
+        let write = |file: &str, text: &str| {
+            let path = home.path().join(file);
+            fs::create_dir_all(path.parent().expect("below ours")).expect("a directory");
+            fs::write(path, text).expect("writable");
+        };
+        write("proc/1/cgroup", "0::/init.scope\n");
+        write("proc/7/cgroup", "0::/a.service\n");
+        write("proc/8/cgroup", "0::/a.service\n");
+        write("groups/init.scope/cgroup.procs", "1\n");
+        write("groups/cgroup.procs", "");
+        let groups = ManagerGroups::at(&home.path().join("proc"), &home.path().join("groups"));
+        // Process 9 has ended since it was listed.
+        let cases = [("7\n9\n", 1, &[7][..]), ("9\n", 1, &[7, 8]), ("", 1, &[7, 8]), ("", 0, &[])];
+        for (listed, populated, wanted) in cases {
+            write("groups/a.service/cgroup.events", &format!("populated {populated}\nfrozen 0\n"));
+            write("groups/a.service/cgroup.procs", listed);
+            let found = groups.members(|name| name == "a.service");
+            let mut found: Vec<_> = found.into_iter().map(|(pid, _)| pid).collect();
+            found.sort_unstable();
+            assert_eq!(found, wanted);
+        }
     }
 
     #[test]

@@ -125,6 +125,26 @@ fn an_urgent_demote_lets_services_end_in_order_without_waiting_for_systemd() {
     assert_eq!(machine.property("ledger.service", "ActiveState"), "inactive");
 }
 
+/// A check of each process takes longer than the fence window if a host has thousands. Here one process
+/// stands for them: a pipe covers the file with its control groups, so a reader waits for ever.
+#[test]
+fn an_urgent_demote_does_not_check_the_other_processes_of_the_host() {
+    let Some((tree, packages)) = possible() else { return };
+    let site = Site::configured_some(&tree, &packages, 1);
+    let machine = site.machine(0);
+    machine.done(HOST);
+    for event in ["promote", "demote"] {
+        let called = call(machine, event, "BOSS_DEADLINE_MS=10000");
+        assert!(called.success, "{}", called.text);
+    }
+    machine.done("systemd-run --quiet --unit=other --service-type=exec sleep 1000");
+    let other = machine.property("other.service", "MainPID");
+    machine.done(&format!("mkfifo /run/never && mount --bind /run/never /proc/{other}/cgroup"));
+    let demoted = call(machine, "demote", "BOSS_URGENT=1 BOSS_DEADLINE_MS=10000 timeout 15");
+    machine.done(&format!("umount --lazy /proc/{other}/cgroup"));
+    assert!(demoted.success, "{}", demoted.text);
+}
+
 #[test]
 fn an_urgent_demote_ends_units_that_are_not_recorded_while_systemd_is_busy() {
     let Some((tree, packages)) = possible() else { return };
