@@ -91,7 +91,7 @@ impl Transitions {
                 lines::demoting(&transition, epoch, limit.urgent, calls.len());
                 run_demote(&runner, &calls, limits).await
             } else {
-                run_demote_again(&runner, &calls, limits).await
+                run_demote_again(&runner, &calls, limits, config.hooks.timeout).await
             };
             times.borrow_mut().record(&outcome.steps);
             survivors.add_of(&outcome.steps);

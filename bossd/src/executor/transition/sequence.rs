@@ -147,22 +147,27 @@ pub async fn run_demote(
     calls: &[Call],
     limit: watch::Receiver<DemoteLimit>,
 ) -> DemoteOutcome {
-    demote(runner, calls, limit, tell).await
+    demote(runner, calls, limit, None, tell).await
 }
 
 /// Does the same without a log line for each hook, after a demote that has failed.
+///
+/// X7: no urgent demote follows one that is repeated after the fence window, so each further hook gets
+/// `timeout` anew. Otherwise a hook that always hangs would keep the effects of the others active.
 pub async fn run_demote_again(
     runner: &Runner,
     calls: &[Call],
     limit: watch::Receiver<DemoteLimit>,
+    timeout: Span,
 ) -> DemoteOutcome {
-    demote(runner, calls, limit, |_, _| {}).await
+    demote(runner, calls, limit, Some(timeout), |_, _| {}).await
 }
 
 async fn demote(
     runner: &Runner,
     calls: &[Call],
     mut limit: watch::Receiver<DemoteLimit>,
+    for_each_further: Option<Span>,
     tell: fn(&Call, &Step),
 ) -> DemoteOutcome {
     let begun = now();
@@ -171,6 +176,10 @@ async fn demote(
     let has = limit.borrow().deadline.left_until_either(begun);
     let mut left = runner.demote_begins(has).await;
     for (index, call) in calls.iter().enumerate() {
+        if let Some(time) = for_each_further.filter(|_| index > 0 && !limit.borrow().urgent) {
+            // The permit machine does not change the limit of such an attempt.
+            (_, limit) = watch::channel(DemoteLimit { deadline: now().plus(time), urgent: false });
+        }
         let again = if began_urgent { 0 } else { calls.len() };
         let hooks_left = u64::try_from(calls.len() - index + again).expect("few hooks");
         runner.expect(calls[index + 1..].iter().find(|it| is_program(it)));

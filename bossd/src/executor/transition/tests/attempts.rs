@@ -1,4 +1,4 @@
-//! Tests what the log says about a demote that fails again and again.
+//! Tests a demote that fails again and again: which hooks it calls, and what the log says.
 
 use std::io::Write;
 use std::sync::{Arc, Mutex};
@@ -55,4 +55,25 @@ fn a_repeated_demote_is_logged_when_it_fails_in_another_way_and_when_it_succeeds
         assert_eq!(log.count("demoting epoch 3"), 1);
         assert_eq!(log.count("all hooks succeeded, after 5 attempts that failed"), 1);
     });
+}
+
+/// X7. The hook that removes an address may have failed in the urgent demote.
+#[test]
+fn a_hook_that_always_hangs_or_gives_up_takes_no_time_from_the_others_in_a_repeated_demote() {
+    for fails in ["exec sleep 60", "exit 1"] {
+        run(async {
+            let bench = Bench::new();
+            bench.hook("10-a", "[ ! -e @/again ] || echo $1 $((BOSS_DEADLINE_MS > 200)) >>@/log");
+            bench.hook("20-b", &format!("[ $1 = promote ] || {fails}"));
+            let mut queue = Queue::new(bench);
+            queue.permit(3);
+            assert!(matches!(queue.next().await, Some(Outcome::Promoted { success: true, .. })));
+            for urgent in [true, false] {
+                queue.demote(3, Span::from_millis(200), urgent);
+                assert!(matches!(queue.next().await, Some(Outcome::Demoted { success: false })));
+                queue.bench.touch("again");
+            }
+            assert_eq!(queue.bench.lines("log"), ["demote 1"], "{fails}");
+        });
+    }
 }
