@@ -24,7 +24,7 @@ use tracing::info;
 use crate::clock::{self, AlarmTimer};
 use crate::sys;
 pub use layout::Layout;
-pub(crate) use whole_program::WholeProgram;
+pub(crate) use whole_program::{NotInMemory, WholeProgram};
 
 static LAYOUT: OnceLock<Layout> = OnceLock::new();
 /// [`stay_in_memory`] has succeeded.
@@ -50,7 +50,7 @@ pub fn stay_in_memory(process: &str) {
 fn lock_what_is_used() -> Result<(), String> {
     let (limit, _) = getrlimit(Resource::RLIMIT_MEMLOCK).map_err(|errno| errno.to_string())?;
     // With a limit, the call succeeds but the stack of the next thread does not fit.
-    if limit != RLIM_INFINITY && !sys::may_lock_memory() {
+    if limit != RLIM_INFINITY && !sys::may_lock_more_than(limit) {
         return Err(format!("limit {} KiB (LimitMEMLOCK=infinity in the unit)", limit / 1024));
     }
     let on_fault = MlockAllFlags::from_bits_retain(libc::MCL_ONFAULT);

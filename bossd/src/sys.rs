@@ -9,9 +9,11 @@
 
 use std::fs;
 use std::io;
+use std::num::NonZeroUsize;
 
 use nix::errno::Errno;
 use nix::libc;
+use nix::sys::mman::{MapFlags, ProtFlags, mmap_anonymous, munmap};
 use nix::sys::reboot::{RebootMode, reboot};
 use nix::sys::resource::{Resource, getrlimit};
 use tracing::info;
@@ -133,9 +135,19 @@ pub fn let_others_go_first() -> io::Result<()> {
     Ok(())
 }
 
-/// Returns whether this process can lock more memory than its limit allows.
-pub fn may_lock_memory() -> bool {
-    has_capability(CAP_IPC_LOCK)
+/// Returns whether this process can lock more than `limit` bytes. Its capabilities do not tell: the
+/// kernel ignores those that it has only inside of a container.
+#[expect(unsafe_code, reason = "calls on a range of memory have no safe wrapper")]
+pub fn may_lock_more_than(limit: u64) -> bool {
+    let size = usize::try_from(limit.saturating_add(1)).ok().and_then(NonZeroUsize::new);
+    let Some(size) = size else { return false };
+    let flags = MapFlags::MAP_PRIVATE | MapFlags::MAP_NORESERVE | MapFlags::MAP_LOCKED;
+    // SAFETY: the kernel chooses the addresses, and nothing uses them. Without rights they take no memory.
+    unsafe {
+        mmap_anonymous(None, size, ProtFlags::PROT_NONE, flags)
+            .and_then(|at| munmap(at, size.get()))
+            .is_ok()
+    }
 }
 
 /// Returns whether a capability is in effect.

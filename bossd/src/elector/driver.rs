@@ -139,9 +139,9 @@ pub struct Driver {
     pub(super) copied: String,
     pub(super) marker: OpenMarker,
     /// The role that the executor was given last, and until when.
-    role: Option<(Epoch, Moment)>,
+    pub(super) role: Option<(Epoch, Moment)>,
     acting: Arc<Acting>,
-    whole_program: WholeProgram,
+    pub(super) whole_program: WholeProgram,
     tls: watch::Sender<TlsMaterial>,
     /// The end of the permit that the executor was given last.
     permitted: Moment,

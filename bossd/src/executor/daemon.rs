@@ -94,7 +94,7 @@ pub struct Daemon {
     whole_program: WholeProgram,
     /// The record that is being written. The machine's orders wait for it.
     recording: Option<Recording>,
-    /// The epoch whose promote could not be recorded.
+    /// The epoch whose promote was not recorded, and so must not run.
     unrecorded: Option<Epoch>,
     /// `None` if no hook runs.
     addresses: Option<Addresses>,

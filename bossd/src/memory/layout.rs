@@ -51,6 +51,20 @@ impl Layout {
         None
     }
 
+    /// Maps a file until this process ends, as if it were the code.
+    #[cfg(test)]
+    pub(super) fn of_file(file: &std::fs::File) -> Self {
+        use nix::sys::mman::{MapFlags, ProtFlags, mmap};
+
+        let size = usize::try_from(file.metadata().expect("it is open").len()).expect("small");
+        let length = size.try_into().expect("not empty");
+        // SAFETY: the kernel chooses the address, and nothing reads there.
+        let at =
+            unsafe { mmap(None, length, ProtFlags::PROT_READ, MapFlags::MAP_PRIVATE, file, 0) };
+        let start = at.expect("mapped").addr().get();
+        Self { needed: [start..start + size, 0..0, 0..0, 0..0], seldom: Default::default() }
+    }
+
     /// Reads all code and constants from the disk if necessary, and locks them.
     pub(super) fn lock_all(&self) -> nix::Result<()> {
         // SAFETY: a lock changes no content.

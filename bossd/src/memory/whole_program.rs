@@ -2,13 +2,15 @@
 //! the program. All processes of a node run the same file, so the lock of one serves them all. The
 //! executor and the elector each take one, because the node demotes when either of them dies.
 
-use std::sync::atomic::Ordering;
-use std::sync::mpsc::{self, RecvTimeoutError};
+use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
+use nix::errno::Errno;
 use tracing::warn;
 
-use super::{IS_LOCKED, LAYOUT, NEEDS_ALL};
+use super::{IS_LOCKED, LAYOUT, Layout, NEEDS_ALL};
 use crate::job_thread::JobThread;
 use crate::journal;
 
@@ -16,8 +18,31 @@ use crate::journal;
 #[derive(Debug, Default)]
 pub(crate) struct WholeProgram {
     is_needed: bool,
-    /// It reads the program from the disk. A node that has always followed needs none.
-    thread: Option<JobThread>,
+    /// A node that has always followed needs none.
+    reader: Option<Reader>,
+}
+
+/// Why a demote might have to read the program from a disk.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum NotInMemory {
+    #[error("the disk that holds the program bossd does not answer")]
+    Slow,
+    /// The kernel reports an error of the disk as a lack of memory.
+    #[error(
+        "the program bossd cannot be read and locked in memory ({0}). Check the disk that holds it, \
+         and the free memory"
+    )]
+    Refused(Errno),
+    #[error("no thread can be started to lock the program bossd in memory ({0})")]
+    NoThread(io::Error),
+}
+
+/// The thread that reads the program from the disk, and what it has reached.
+#[derive(Debug)]
+struct Reader {
+    thread: JobThread,
+    layout: &'static Layout,
+    is_whole: Arc<AtomicBool>,
 }
 
 impl WholeProgram {
@@ -27,55 +52,111 @@ impl WholeProgram {
             return;
         }
         NEEDS_ALL.store(is_needed, Ordering::Relaxed);
-        let Some(layout) = LAYOUT.get().filter(|_| IS_LOCKED.load(Ordering::Relaxed)) else {
-            return;
-        };
-        if self.thread.is_none() {
-            self.thread = JobThread::start("program").inspect_err(|error| cannot_lock(error)).ok();
-        }
-        let Some(thread) = &self.thread else { return };
-        thread.run(move || {
-            if !is_needed {
-                layout.unlock_seldom();
-            } else if let Err(errno) = layout.lock_all() {
-                cannot_lock(&errno);
+        match self.reader() {
+            Ok(Some(reader)) if is_needed => {
+                reader.lock(|result| result.unwrap_or_else(|why| cannot_lock(&why)));
             }
-        });
+            Ok(Some(reader)) => reader.unlock(),
+            Err(why) if is_needed => cannot_lock(&why),
+            Ok(None) | Err(_) => {}
+        }
     }
 
-    /// Returns a wait for another thread. It tells whether the last change was done within `patience`.
-    pub(crate) fn wait(&self, patience: Duration) -> impl FnOnce() -> bool + Send + 'static {
-        let (done, is_done) = mpsc::channel::<()>();
-        match &self.thread {
-            Some(thread) => thread.run(move || drop(done)),
-            None => drop(done),
+    /// Locks all code, also if that has failed before. Returns a wait for another thread, which tells
+    /// whether that was done within `patience`.
+    pub(crate) fn require(
+        &mut self,
+        patience: Duration,
+    ) -> impl FnOnce() -> Result<(), NotInMemory> + Send + 'static {
+        self.is_needed = true;
+        NEEDS_ALL.store(true, Ordering::Relaxed);
+        let (done, result) = mpsc::channel();
+        // Nobody waits for a result that is late.
+        let tell = move |result| drop(done.send(result));
+        match self.reader() {
+            Ok(Some(reader)) => reader.lock(tell),
+            other => tell(other.map(drop)),
         }
-        move || is_done.recv_timeout(patience) != Err(RecvTimeoutError::Timeout)
+        move || result.recv_timeout(patience).unwrap_or(Err(NotInMemory::Slow))
+    }
+
+    /// Returns `None` if this process locks no memory, or every page that it has used.
+    fn reader(&mut self) -> Result<Option<&Reader>, NotInMemory> {
+        if self.reader.is_none()
+            && let Some(layout) = LAYOUT.get().filter(|_| IS_LOCKED.load(Ordering::Relaxed))
+        {
+            self.reader = Some(Reader::start(layout).map_err(NotInMemory::NoThread)?);
+        }
+        Ok(self.reader.as_ref())
     }
 }
 
-fn cannot_lock(error: &dyn std::error::Error) {
-    warn!(
-        message_id = journal::SYSTEM_REFUSES,
-        "the program cannot be locked in memory ({error}): a demote may have to wait for the disk. \
-         Check the free memory, and the disk that holds bossd"
-    );
+impl Reader {
+    fn start(layout: &'static Layout) -> io::Result<Self> {
+        Ok(Self { thread: JobThread::start("program")?, layout, is_whole: Arc::default() })
+    }
+
+    fn lock(&self, tell: impl FnOnce(Result<(), NotInMemory>) + Send + 'static) {
+        let (layout, is_whole) = (self.layout, Arc::clone(&self.is_whole));
+        self.thread.run(move || {
+            let result = if is_whole.load(Ordering::Relaxed) { Ok(()) } else { layout.lock_all() };
+            is_whole.store(result.is_ok(), Ordering::Relaxed);
+            tell(result.map_err(NotInMemory::Refused));
+        });
+    }
+
+    fn unlock(&self) {
+        let (layout, is_whole) = (self.layout, Arc::clone(&self.is_whole));
+        self.thread.run(move || {
+            is_whole.store(false, Ordering::Relaxed);
+            layout.unlock_seldom();
+        });
+    }
+}
+
+fn cannot_lock(why: &NotInMemory) {
+    warn!(message_id = journal::SYSTEM_REFUSES, "a demote may have to wait for a disk: {why}");
 }
 
 #[cfg(test)]
 mod tests {
+    use std::fs::File;
+
     use super::*;
+
+    const LONG: Duration = Duration::from_secs(20);
+    const SIZE: u64 = 8_192;
+
+    /// Returns a lock for a program in this file.
+    fn program_in(file: &File) -> WholeProgram {
+        file.set_len(SIZE).expect("our own file");
+        let layout = Box::leak(Box::new(Layout::of_file(file)));
+        WholeProgram { is_needed: false, reader: Some(Reader::start(layout).expect("a thread")) }
+    }
 
     #[test]
     fn the_wait_ends_when_the_program_is_read_or_its_disk_is_too_slow() {
-        let long = Duration::from_secs(20);
-        assert!(WholeProgram::default().wait(long)(), "nothing is locked");
-        let thread = JobThread::start("test").expect("a thread");
+        assert!(WholeProgram::default().require(LONG)().is_ok(), "nothing is locked");
+        let mut program = program_in(&tempfile::tempfile().expect("a file"));
         let (answer, disk) = mpsc::channel::<()>();
-        thread.run(move || assert!(disk.recv().is_err()));
-        let program = WholeProgram { is_needed: true, thread: Some(thread) };
-        assert!(!program.wait(Duration::from_millis(5))());
+        program.reader.as_ref().expect("given").thread.run(move || assert!(disk.recv().is_err()));
+        assert!(matches!(program.require(Duration::from_millis(5))(), Err(NotInMemory::Slow)));
         drop(answer);
-        assert!(program.wait(long)());
+        assert!(program.require(LONG)().is_ok());
+    }
+
+    /// The kernel treats a page after the end of its file like one that the disk cannot read.
+    #[test]
+    fn a_program_that_cannot_be_read_is_refused_and_tried_again() {
+        let file = tempfile::tempfile().expect("a file");
+        let mut program = program_in(&file);
+        for _ in 0..2 {
+            file.set_len(SIZE / 2).expect("our own file");
+            program.set_needed(true);
+            assert!(matches!(program.require(LONG)(), Err(NotInMemory::Refused(_))));
+            file.set_len(SIZE).expect("our own file");
+            assert!(program.require(LONG)().is_ok());
+            program.set_needed(false);
+        }
     }
 }

@@ -2,8 +2,6 @@
 
 use std::sync::Arc;
 
-use election::{Phase, Standing};
-
 use super::{Driver, PICTURE, SIGN_OF_LIFE};
 use crate::clock;
 
@@ -17,10 +15,6 @@ impl Driver {
         let has_changed = self.pictured.replace(now).is_none();
         self.background.store = self.store.report(now);
         let snapshot = self.node.snapshot(now);
-        // A leader begins to read the program while it waits for the fence window.
-        let is_busy = snapshot.standing == Standing::Leader || snapshot.phase != Phase::Idle;
-        let has_role = self.role.is_some_and(|(_, until)| !until.over_when_either(now));
-        self.whole_program.set_needed(is_busy || has_role);
         let picture = self.background.paint(now, snapshot, self.peers.links());
         self.pictures.send_replace(Arc::new(picture));
         // A report costs a status, so it is due only after an event, and once a second.

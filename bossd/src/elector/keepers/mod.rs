@@ -13,6 +13,7 @@ mod member_changes;
 pub(super) mod new_incarnation;
 mod orphaned;
 pub(super) mod presence;
+mod program;
 pub(super) mod renewal;
 pub(super) mod roster;
 mod settings;
@@ -52,6 +53,7 @@ impl Driver {
         self.renew_certificate(now);
         self.replace_authority(now, &state);
         self.end_replaced();
+        self.keep_program_in_memory(now);
     }
 
     /// Handles a change of the cluster state: informs the peer layer, logs the changes, and applies

@@ -13,6 +13,7 @@ use super::Daemon;
 use super::stop::Stopping;
 use crate::clock;
 use crate::ipc::{Part, ToElector};
+use crate::memory::NotInMemory;
 use crate::{journal, sysexits};
 
 /// If the run directory does not answer within this time, the node does not promote.
@@ -35,9 +36,18 @@ pub(super) enum Recording {
 /// The result of writing a record.
 #[derive(Debug)]
 pub(super) struct Recorded {
-    result: io::Result<()>,
+    result: Result<(), NotRecorded>,
     /// The record on disk may say "acting".
     says_acting: bool,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum NotRecorded {
+    #[error(transparent)]
+    Disk(#[from] io::Error),
+    /// "Acting" is not written then.
+    #[error(transparent)]
+    Program(#[from] NotInMemory),
 }
 
 impl Recording {
@@ -56,7 +66,7 @@ pub(super) async fn recorded(recording: &mut Option<Recording>) -> Recorded {
     match recording {
         Some(Recording::Acting { written, .. } | Recording::Idle { written, .. }) => {
             written.await.unwrap_or_else(|_| Recorded {
-                result: Err(io::Error::other("the thread that writes has ended")),
+                result: Err(io::Error::other("the thread that writes has ended").into()),
                 says_acting: true,
             })
         }
@@ -139,13 +149,11 @@ impl Daemon {
 
     /// X5: written before the first effect, and after the code for the demote is in memory.
     fn mark_acting(&mut self, permit: Permit) {
-        self.keep_program_in_memory();
-        let (marker, is_in_memory) = (self.marker.clone(), self.whole_program.wait(READING));
+        let (marker, in_memory) = (self.marker.clone(), self.whole_program.require(READING));
         let written = self.records.ask(move || {
-            let result = if is_in_memory() {
-                marker.write_acting(permit)
-            } else {
-                Err(io::Error::other("the disk that holds the program bossd does not answer"))
+            let result = match in_memory() {
+                Ok(()) => marker.write_acting(permit).map_err(NotRecorded::Disk),
+                Err(why) => Err(why.into()),
             };
             // The record may have reached the disk despite an error.
             let says_acting = !matches!(marker.read(), Marker::Idle { .. } | Marker::Missing);
@@ -184,8 +192,7 @@ impl Daemon {
         let marker = self.marker.clone();
         let written = self.records.ask(move || {
             let result = withdraw_master.write().and_then(|()| marker.write_idle(epoch));
-            let says_acting = result.is_err();
-            Recorded { result, says_acting }
+            Recorded { says_acting: result.is_err(), result: result.map_err(NotRecorded::Disk) }
         });
         self.recording = Some(Recording::Idle { epoch, written });
     }
@@ -199,7 +206,8 @@ impl Daemon {
                 self.acted_since_boot |= says_acting;
                 match result {
                     Ok(()) => self.run_trouble = None,
-                    Err(error) => self.cannot_promote(epoch, &error.to_string()),
+                    Err(NotRecorded::Disk(error)) => self.cannot_promote(epoch, &error.to_string()),
+                    Err(NotRecorded::Program(why)) => self.lacks_program(epoch, &why),
                 }
             }
             Some(Recording::Idle { epoch, .. }) => match result {
@@ -237,9 +245,17 @@ impl Daemon {
         ));
     }
 
+    /// A node that could not demote in time must have no effect, so the promote fails.
+    fn lacks_program(&mut self, epoch: Epoch, why: &NotInMemory) {
+        error!(message_id = journal::PROMOTE_FAILED, "not promoting: {why}");
+        self.unrecorded = Some(epoch);
+        self.promote_failed = Some(why.to_string());
+        self.tell(ToElector::PromoteFailed(self.promote_failed.clone()));
+    }
+
     /// Nothing is active, but the record says otherwise. The elector is not told "idle" until it is
     /// written. If this process ends, the clean-up demotes again and writes the record.
-    fn cannot_record_idle(&mut self, epoch: Epoch, error: &io::Error) {
+    fn cannot_record_idle(&mut self, epoch: Epoch, error: &NotRecorded) {
         let path = self.marker.path().display().to_string();
         let why = format!("{path}: {error}: cannot record that nothing is active on this node");
         if self.run_trouble.is_none() {

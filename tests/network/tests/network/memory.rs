@@ -4,6 +4,7 @@
 use std::fs;
 
 use harness::{Bed, bossd, until};
+use nix::unistd::Pid;
 
 /// The code of bossd in a process, in kilobytes.
 #[derive(Debug, Default)]
@@ -28,27 +29,35 @@ fn the_boss_locks_all_its_code_and_a_follower_gives_back_what_it_does_not_run() 
     bed.start_all().expect("started");
     let first = bed.boss();
     let is_whole = |code: &Code| code.in_memory == code.all && code.locked == code.all;
-    let code = code_of(&bed, first.index);
+    let [code, _] = code_of(&bed, first.index);
     assert!(is_whole(&code), "{code:?}");
+    // A promote waits only for the lock of the executor.
+    until("an elector with all its code", || {
+        is_whole(&code_of(&bed, first.index)[1]).then_some(())
+    });
 
     let resign = control::interface::Resign { force: None };
     until("a resignation that is accepted", || bed.client(first.index).resign(&resign).ok());
     let second = bed.boss_after(&first);
+    let is_light =
+        |code: &Code| code.locked > code.all / 10 && code.locked.max(code.in_memory) < code.all / 2;
     until("a former boss with less than half of its code", || {
-        let code = code_of(&bed, first.index);
-        (code.locked > code.all / 10 && code.locked.max(code.in_memory) < code.all / 2)
-            .then_some(())
+        code_of(&bed, first.index).iter().all(is_light).then_some(())
     });
     // The new boss has tried to give back its code at the same time.
     let code = code_of(&bed, second.index);
-    assert!(is_whole(&code), "{code:?}");
+    assert!(code.iter().all(is_whole), "{code:?}");
     bed.judge(Some(&second));
 }
 
-/// Reads the ranges of the executor, see proc_pid_smaps(5).
-fn code_of(bed: &Bed, node: usize) -> Code {
-    let executor = bed.node(node).executor().expect("it runs");
-    let ranges = fs::read_to_string(format!("/proc/{executor}/smaps")).expect("it runs");
+/// Returns the code of the executor and of the elector.
+fn code_of(bed: &Bed, node: usize) -> [Code; 2] {
+    [bed.node(node).executor(), bed.node(node).elector()].map(|pid| code_in(pid.expect("it runs")))
+}
+
+/// Reads the ranges of a process, see proc_pid_smaps(5).
+fn code_in(process: Pid) -> Code {
+    let ranges = fs::read_to_string(format!("/proc/{process}/smaps")).expect("it runs");
     let (mut code, mut is_code, mut size) = (Code::default(), false, 0);
     for line in ranges.lines() {
         let words: Vec<_> = line.split_whitespace().collect();
