@@ -8,6 +8,7 @@ mod directories;
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
 use directories::Directories;
@@ -18,7 +19,11 @@ pub struct ManagerGroups {
     proc: PathBuf,
     /// For each hierarchy, the path below which the manager's groups are.
     roots: Vec<(String, String)>,
-    directories: Option<Directories>,
+    mounts: PathBuf,
+    /// The content of /proc/1/cgroup.
+    of_manager: String,
+    /// Only a search for all members needs them.
+    directories: OnceLock<Option<Directories>>,
 }
 
 impl ManagerGroups {
@@ -31,8 +36,8 @@ impl ManagerGroups {
     pub fn at(proc: &Path, mounts: &Path) -> Self {
         let of_manager = fs::read_to_string(proc.join("1/cgroup")).unwrap_or_default();
         let roots = trees(&of_manager).map(|(tree, path)| (tree.into(), root_of(path).into()));
-        let directories = Directories::find(mounts, &of_manager);
-        Self { proc: proc.to_owned(), roots: roots.collect(), directories }
+        let (proc, mounts, roots) = (proc.to_owned(), mounts.to_owned(), roots.collect());
+        Self { proc, roots, mounts, of_manager, directories: OnceLock::new() }
     }
 
     /// Returns the processes of all units whose names are `wanted`, each with its unit. Those that
@@ -41,8 +46,9 @@ impl ManagerGroups {
         let among = |pids: Vec<i32>| -> Vec<_> {
             pids.into_iter().filter_map(|pid| Some((pid, self.unit_of(pid, &wanted)?))).collect()
         };
-        let begun = Instant::now();
-        while let Some(Ok(listed)) = self.directories.as_ref().map(|all| all.list(&wanted)) {
+        let find = || Directories::find(&self.mounts, &self.of_manager);
+        let (directories, begun) = (self.directories.get_or_init(find), Instant::now());
+        while let Some(Ok(listed)) = directories.as_ref().map(|all| all.list(&wanted)) {
             let members = among(Vec::from_iter(listed.pids));
             if !members.is_empty() || !listed.is_populated {
                 return members;
