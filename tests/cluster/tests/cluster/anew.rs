@@ -16,7 +16,9 @@ fn founded_anew(bed: &mut Bed, last: usize) -> Acting {
     let (status, told) = ctl(bed, last, &found);
     assert_eq!(status, Some(1), "{told}");
     assert!(told.contains("leads the cluster") || told.contains("is connected to"), "{told}");
-    for index in (0..3).filter(|index| *index != last) {
+    // The boss dies last. Otherwise the other two may elect the next one meanwhile.
+    let first = bed.boss().index;
+    for index in (1..=3).map(|after| (first + after) % 3).filter(|index| *index != last) {
         bed.host_dies(index);
     }
     let (status, told) = ctl(bed, last, &["force-new-cluster", "--confirm", "web"]);
