@@ -1,6 +1,6 @@
-//! Lists the processes of units from the directories of their control groups. The time for that does
-//! not grow with the other processes of the host, so an urgent demote is also in time on a host with
-//! thousands of them. After an error, the caller checks each process.
+//! Lists the processes of units from the directories of their control groups. This reads no file of
+//! another process, so thousands of them hardly delay an urgent demote. After an error, the caller
+//! checks each process.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
