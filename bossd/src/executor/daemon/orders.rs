@@ -239,7 +239,7 @@ impl Daemon {
     fn cannot_promote(&mut self, epoch: Epoch, why: &str) {
         let path = self.marker.path().display().to_string();
         error!(message_id = journal::NOT_RECORDED, "{path}: {why}: not promoting");
-        self.unrecorded = Some(epoch);
+        self.refuse_promote(epoch, format!("{path} cannot be written: {why}"));
         self.run_trouble = Some(format!(
             "{path} cannot be written, and without it this node cannot be boss: {why}"
         ));
@@ -248,8 +248,13 @@ impl Daemon {
     /// A node that could not demote in time must have no effect, so the promote fails.
     fn lacks_program(&mut self, epoch: Epoch, why: &NotInMemory) {
         error!(message_id = journal::PROMOTE_FAILED, "not promoting: {why}");
+        self.refuse_promote(epoch, why.to_string());
+    }
+
+    /// Lets the promote of this epoch fail before its first hook. The status shows `why`.
+    fn refuse_promote(&mut self, epoch: Epoch, why: String) {
         self.unrecorded = Some(epoch);
-        self.promote_failed = Some(why.to_string());
+        self.promote_failed = Some(why);
         self.tell(ToElector::PromoteFailed(self.promote_failed.clone()));
     }
 
@@ -258,7 +263,7 @@ impl Daemon {
     fn cannot_record_idle(&mut self, epoch: Epoch, error: &NotRecorded) {
         let path = self.marker.path().display().to_string();
         let why = format!("{path}: {error}: cannot record that nothing is active on this node");
-        if self.run_trouble.is_none() {
+        if self.run_trouble.as_ref() != Some(&why) {
             error!(message_id = journal::NOT_RECORDED, "{why}");
         }
         if self.stopping == Stopping::No && !self.environment.is_clean_up {

@@ -3,7 +3,7 @@
 
 use std::fs;
 
-use control::interface::{Drain, Resign, Undrain};
+use control::interface::{Drain, Resign, Switchover, Undrain};
 use control::model::{Level, Standing, Status};
 use harness::{Acting, Bed, acting};
 
@@ -259,6 +259,31 @@ fn a_boss_with_a_full_run_directory_says_so_and_hands_over_in_order() {
     bed.judge(Some(&after));
 }
 
+#[test]
+fn a_promote_that_cannot_be_recorded_runs_no_hook_and_all_show_why() {
+    let mut plan = three();
+    plan.election = "hold-off = \"10m\"".to_owned();
+    let mut bed = Bed::start(&plan);
+    let before = bed.boss();
+    let index = (before.index + 1) % 3;
+    let (name, marker) = (bed.node(index).name.clone(), bed.node(index).dir.join("run/acting"));
+    fs::remove_file(&marker).and_then(|()| fs::create_dir(&marker)).expect("our own directory");
+    bed.client(before.index).switchover(&Switchover { to: name.clone() }).expect("it seems fit");
+    // X5: it keeps the lease until it has recorded "idle".
+    bed.logged(index, "cannot record that nothing is active");
+    fs::remove_dir(&marker).expect("our own directory");
+    let shows = |status: &Status| {
+        let why = status.member(&name).and_then(|member| member.held_off.as_ref()?.why.as_ref());
+        why.is_some_and(|why| why.contains("run/acting cannot be written"))
+    };
+    bed.until("the reason on all nodes", |seen| {
+        seen.iter().all(|node| node.status().is_some_and(shows)).then_some(())
+    });
+    let after = bed.boss_after(&before);
+    assert!(!bed.lines().iter().any(|line| line.node == name && line.event == "promote"));
+    bed.judge(Some(&after));
+}
+
 /// Makes this node the boss.
 fn on(bed: &mut Bed, index: usize) -> Acting {
     let name = bed.node(index).name.clone();
@@ -266,7 +291,7 @@ fn on(bed: &mut Bed, index: usize) -> Acting {
     if boss.index == index {
         return boss;
     }
-    let to = control::interface::Switchover { to: name };
+    let to = Switchover { to: name };
     bed.client(boss.index).switchover(&to).expect("it can");
     bed.boss_after(&boss)
 }
