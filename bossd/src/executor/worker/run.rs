@@ -6,6 +6,7 @@ use std::os::fd::AsFd;
 use std::os::unix::net::UnixStream;
 use std::pin::pin;
 use std::rc::Rc;
+use std::time::Duration;
 
 use election::Span;
 use tokio::signal::unix::{SignalKind, signal};
@@ -51,7 +52,8 @@ pub fn run() -> u8 {
     logging::init(Level::INFO);
     // Its programs inherit the score.
     give_up_oom_score();
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    let mut runtime = tokio::runtime::Builder::new_current_thread();
+    let runtime = runtime.enable_all().thread_keep_alive(IDLE_THREAD).build();
     let ended = runtime.and_then(|runtime| {
         become_subreaper()?;
         // The checks are dropped with the `LocalSet`. Those of units need the runtime for that.
@@ -133,5 +135,8 @@ fn handle(works: &mut [Box<dyn Work>], message: &ToWorker) {
     }
 }
 
+/// A thread ends after this time without work. Tokio uses its threads in turn, so with the default of
+/// ten seconds, one check in each second would keep all threads that the start has needed.
+const IDLE_THREAD: Duration = Duration::from_millis(1_500);
 /// How often the worker tells that it is alive, and reaps orphans that have ended.
 const BEAT: Span = Span::from_secs(1);
