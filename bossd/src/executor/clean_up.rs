@@ -7,10 +7,29 @@ use std::path::Path;
 
 use super::{Effects, leftovers};
 
+/// What follows an urgent demote that has failed (X7). An urgent demote kills a slow hook each time, so
+/// some process must give that hook the time of a planned demote.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum AfterFailure {
+    /// The process ends, because another one follows that retries.
+    End,
+    /// It retries once. It holds the lock meanwhile, so more attempts would keep out a new bossd and
+    /// the operator's declaration.
+    RetryOnce,
+}
+
+impl AfterFailure {
+    /// `is_followed`: another process will retry.
+    pub(super) fn retry_unless(is_followed: bool) -> Self {
+        if is_followed { Self::End } else { Self::RetryOnce }
+    }
+}
+
 /// Demotes what may still be active, and returns the exit status: 0 if nothing is active any more.
 pub fn run(config: &Path, effects: Effects) -> u8 {
-    let status = super::clean_up(config, effects);
-    if std::env::var_os(OF_A_UNIT).is_some() {
+    let is_of_a_unit = std::env::var_os(OF_A_UNIT).is_some();
+    let status = super::clean_up(config, effects, AfterFailure::retry_unless(is_of_a_unit));
+    if is_of_a_unit {
         leftovers::end_unit();
     }
     status

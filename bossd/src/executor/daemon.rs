@@ -35,6 +35,7 @@ use wakeup::Wakeup;
 use super::address_watch::Addresses;
 use super::authority::AuthorityWatch;
 use super::by_hand::ByHand;
+use super::clean_up::AfterFailure;
 use super::environment::Environment;
 use super::fence::{FenceCommands, Fenced};
 use super::followers::TargetWatch;
@@ -81,6 +82,8 @@ pub struct Daemon {
     /// When the next elector starts.
     restart_at: Option<Moment>,
     stopping: Stopping,
+    /// What follows if the demote of a stop fails.
+    after_failure: AfterFailure,
     /// An elector of this daemon has served.
     serving: bool,
     reloads: Reloads,
@@ -195,6 +198,7 @@ impl Daemon {
             tokens,
             restart_at: None,
             stopping: Stopping::No,
+            after_failure: AfterFailure::End,
             serving: false,
             reloads: Reloads::default(),
             tls_watch: TlsWatch::default(),
@@ -235,7 +239,8 @@ impl Daemon {
     }
 
     /// Demotes what an earlier daemon may have left active (`--clean-up`). Starts no elector.
-    pub async fn clean_up(mut self) -> u8 {
+    pub(super) async fn clean_up(mut self, after_failure: AfterFailure) -> u8 {
+        self.after_failure = after_failure;
         self.stopping = Stopping::Demoting { status: sysexits::OK };
         let (_none, signals) = mpsc::unbounded_channel();
         self.run(signals).await

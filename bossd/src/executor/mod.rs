@@ -52,6 +52,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 use tracing::warn;
 
+use self::clean_up::AfterFailure;
 use self::daemon::Signal;
 use self::environment::Environment;
 use self::error::{ExecutorError, system};
@@ -74,11 +75,10 @@ pub enum Effects {
 pub fn run(config: &Path, effects: Effects) -> u8 {
     survive_user_signals();
     if effects == Effects::Real && remembered::has_left_other(config) {
-        let status = clean_up(config, effects);
         // X7: the normal start retries a failed demote, and the node votes meanwhile.
-        let is_retried =
-            status == sysexits::SOFTWARE && remembered::can_demote_what_is_left(config);
-        if status != sysexits::OK && !is_retried {
+        let is_retried = remembered::can_demote_what_is_left(config);
+        let status = clean_up(config, effects, AfterFailure::retry_unless(is_retried));
+        if status != sysexits::OK && !(status == sysexits::SOFTWARE && is_retried) {
             return status;
         }
     }
@@ -97,7 +97,7 @@ pub fn run(config: &Path, effects: Effects) -> u8 {
         // X5: a bossd that cannot start, for example with an expired certificate, still demotes
         // what an earlier run left active.
         if !matches!(error, ExecutorError::Config(_) | ExecutorError::Running(_)) {
-            let status = clean_up(config, effects);
+            let status = clean_up(config, effects, AfterFailure::RetryOnce);
             if status != sysexits::OK {
                 let why = format!(
                     "the demote for an earlier run of bossd failed with exit status {status}. If you \
@@ -134,7 +134,7 @@ fn wait_for_the_clock(error: &ExecutorError) {
 }
 
 /// Demotes what an earlier executor may have left active, and returns the exit status.
-pub(crate) fn clean_up(config: &Path, effects: Effects) -> u8 {
+fn clean_up(config: &Path, effects: Effects, after_failure: AfterFailure) -> u8 {
     survive_user_signals();
     match Environment::prepare(config, true, effects) {
         // The failed start has already logged the error.
@@ -142,7 +142,7 @@ pub(crate) fn clean_up(config: &Path, effects: Effects) -> u8 {
         prepared => {
             let ended = prepared.and_then(|environment| {
                 block_on(async {
-                    Ok(Box::pin(recovery::daemon(environment).await?.clean_up()).await)
+                    Ok(Box::pin(recovery::daemon(environment).await?.clean_up(after_failure)).await)
                 })
             });
             finish(ended, journal::NOT_CLEANED_UP)

@@ -23,6 +23,7 @@ use tokio::sync::oneshot;
 use tracing::warn;
 
 use super::Effects;
+use super::clean_up::AfterFailure;
 use super::record::{Record, remembered};
 use super::runner::tree::{Spared, SparedGuard};
 use super::starter::Starter;
@@ -156,14 +157,15 @@ pub fn run(records: &Path, config: &Path, effects: Effects) -> u8 {
         let _ = SINCE.set(began);
     }
     wait_for_the_end(&io::stdin());
-    let mut pause = BEFORE_ANOTHER;
+    let (mut pause, after_failure) =
+        (BEFORE_ANOTHER, AfterFailure::retry_unless(systemd::is_unit()));
     match MarkerFile::new(records).read() {
         // Other problems can wait for the next start.
         Marker::Idle { .. } | Marker::Missing if Record::of_role(records).known().is_none() => {
             sysexits::OK
         }
         _ => loop {
-            let status = super::clean_up(config, effects);
+            let status = super::clean_up(config, effects, after_failure);
             if [sysexits::OK, sysexits::BUSY].contains(&status) || !is_awaited(config) {
                 return status;
             }

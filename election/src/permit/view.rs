@@ -49,6 +49,11 @@ impl Executor {
         matches!(self.work, Work::Stuck(_))
     }
 
+    /// Returns whether a retry with the time of a planned demote has failed too (X7).
+    pub fn has_retried(&self) -> bool {
+        matches!(self.work, Work::Stuck(retry) if retry.failed > 0)
+    }
+
     /// Returns the epoch whose demote has failed and is being retried.
     pub fn stuck_epoch(&self) -> Option<Epoch> {
         self.permit.filter(|_| self.is_stuck()).map(|permit| permit.epoch)

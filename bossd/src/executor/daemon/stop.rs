@@ -5,6 +5,7 @@ use election::{Moment, Span};
 use tracing::info;
 
 use super::Daemon;
+use crate::executor::clean_up::AfterFailure;
 use crate::ipc::ToElector;
 use crate::{journal, sysexits, systemd};
 
@@ -70,7 +71,11 @@ impl Daemon {
         }
         let Stopping::Demoting { status } = self.stopping else { return };
         let is_clean_up = self.environment.is_clean_up;
-        if self.machine.borrow().is_stuck() {
+        let has_failed = match self.after_failure {
+            AfterFailure::End => self.machine.borrow().is_stuck(),
+            AfterFailure::RetryOnce => self.machine.borrow().has_retried(),
+        };
+        if has_failed {
             self.stopping = Stopping::Done { status: sysexits::SOFTWARE };
         } else if self.is_at_rest() && !self.transitions.is_giving_up_role(is_clean_up) {
             self.stopping = Stopping::Hooks { status };

@@ -109,11 +109,7 @@ fn a_demote_that_fails_for_a_moment_of_the_fence_window_is_no_failure() {
 /// An urgent demote kills the hook each time. Later attempts have the time of a planned one.
 #[test]
 fn a_demote_that_always_takes_longer_than_the_fence_window_gets_its_time_afterwards() {
-    let mut bed = Bed::prepare(&jobs());
-    for index in 0..3 {
-        does(&bed, index, "demote", "sleep 3\n");
-    }
-    bed.start_all().expect("started");
+    let mut bed = with_slow_demote();
     let boss = bed.boss();
     let after = fails_to_let_go(&mut bed, &boss);
     let executor = bed.node(boss.index).executor();
@@ -273,4 +269,40 @@ fn a_member_that_has_restarted_still_shows_the_alarm_of_a_lost_one() {
                 .then_some(())
         });
     }
+}
+
+/// Starts three servers whose demote hook is always too slow for an urgent demote.
+fn with_slow_demote() -> Bed {
+    let mut bed = Bed::prepare(&jobs());
+    for index in 0..3 {
+        does(&bed, index, "demote", "sleep 3\n");
+    }
+    bed.start_all().expect("started");
+    bed
+}
+
+/// No service manager starts a bossd that would repeat the demote, and the elector keeps the lease.
+#[test]
+fn a_slow_demote_gets_its_time_after_the_death_of_its_bossd() {
+    let mut bed = with_slow_demote();
+    let boss = bed.boss();
+    kill(bed.node(boss.index).executor().expect("it runs"), Signal::SIGKILL).expect("killed");
+    let after = bed.boss_after(&boss);
+    bed.gone(boss.index);
+    bed.judge(Some(&after));
+}
+
+#[test]
+fn a_slow_demote_gets_its_time_in_the_clean_up_of_an_operator() {
+    let mut bed = with_slow_demote();
+    let boss = bed.boss();
+    let node = bed.node(boss.index);
+    let (mut clean_up, config) = (node.command(&bossd()), node.config());
+    clean_up.arg("--clean-up").arg("--config").arg(config);
+    bed.host_dies(boss.index);
+    does(&bed, boss.index, "demote", "exit 1\n");
+    assert_eq!(clean_up.output().expect("it runs").status.code(), Some(70), "it ends");
+    does(&bed, boss.index, "demote", "sleep 3\n");
+    let ended = clean_up.output().expect("it runs");
+    assert!(ended.status.success(), "{}", String::from_utf8_lossy(&ended.stderr));
 }
