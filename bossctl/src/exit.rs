@@ -73,8 +73,8 @@ impl From<RefusalKind> for Exit {
 pub enum Failure {
     #[error(transparent)]
     Daemon(#[from] ClientError),
-    #[error("no member is called {name}; there are {}", known.join(", "))]
-    NoSuchMember { name: String, known: Vec<String> },
+    #[error("{0}")]
+    NoSuchMember(String),
     /// The command line is syntactically valid, but its values are not.
     #[error("{0}")]
     Usage(String),
@@ -179,7 +179,7 @@ impl Failure {
             Self::Usage(_) | Self::SeveralClusters { .. } | Self::NoTerminal => Exit::Usage,
             Self::No(_)
             | Self::NotReloaded(_)
-            | Self::NoSuchMember { .. }
+            | Self::NoSuchMember(_)
             | Self::Ca(_)
             | Self::Bundle(_)
             | Self::Terminal { .. }

@@ -217,6 +217,15 @@ impl Status {
     pub fn member(&self, name: &str) -> Option<&Member> {
         self.members.iter().find(|member| member.name == name)
     }
+
+    /// Returns the error for a name that no member has.
+    pub fn no_member(&self, name: &str) -> String {
+        if self.observers.names.iter().any(|observer| observer == name) {
+            return format!("{name} is an attached observer and no member: run this command there");
+        }
+        let known: Vec<_> = self.members.iter().map(|member| member.name.as_str()).collect();
+        format!("no member is called {name}; there are {}", known.join(", "))
+    }
 }
 
 #[cfg(test)]

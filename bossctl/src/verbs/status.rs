@@ -41,10 +41,8 @@ fn one(socket: &Path, args: &args::Status) -> Result<Exit, Failure> {
         _ if args.json => json,
         None => whole(&status, args),
         Some(name) => {
-            let member = status.member(name).ok_or_else(|| Failure::NoSuchMember {
-                name: name.clone(),
-                known: status.members.iter().map(|member| member.name.clone()).collect(),
-            })?;
+            let member =
+                status.member(name).ok_or_else(|| Failure::NoSuchMember(status.no_member(name)))?;
             render::member(&status, member, colour())
         }
     };

@@ -22,6 +22,11 @@ pub(super) fn nowhere() -> String {
     NOWHERE.to_string()
 }
 
+/// Returns the members of a list without the entry of [`with_observer`], which no operator has written.
+pub(super) fn real_members(members: &Members) -> impl Iterator<Item = (&NodeId, &Member)> {
+    members.iter().filter(|(_, member)| member.address != Address::Ip(NOWHERE))
+}
+
 /// Returns the list with this server as its last observer, or `None` if it is a member already.
 pub fn with_observer(
     members: &Members,
@@ -98,6 +103,7 @@ mod tests {
             differing_keys(&web.canonical, &canonical_of("web", &state)),
             Vec::<String>::new()
         );
+        assert!(!web.canonical.contains("web-7"), "{}", web.canonical);
         assert_eq!(with_observer(&state.members, &me, None), None);
 
         let address = Address::Host("a".to_owned(), 1);

@@ -7,6 +7,7 @@ use std::fmt::{self, Write as _};
 
 use election::{ClusterState, Failback, MemberChanges, Span, WhenAllFail};
 
+use super::attach::real_members;
 use super::check::prefer_words;
 use super::role::roles_text;
 
@@ -43,11 +44,11 @@ pub fn canonical_of(name: &str, state: &ClusterState) -> String {
         line("roles", &roles_text(&policy.roles));
     }
     // The rank by join time stays comparable when members are added or removed.
-    let mut oldest_first: Vec<_> = state.members.iter().collect();
+    let mut oldest_first: Vec<_> = real_members(&state.members).collect();
     oldest_first.sort_by_key(|(name, member)| (member.joined, *name));
     let ranks = oldest_first.into_iter().enumerate().map(|(rank, (name, _))| (name, rank));
     let ranks: BTreeMap<_, _> = ranks.collect();
-    for (member, facts) in state.members.iter() {
+    for (member, facts) in real_members(&state.members) {
         line(&format!("member.{member}.address"), &facts.address);
         line(&format!("member.{member}.joined"), &ranks[member]);
         // A member that is about to get its vote counts as if it had it.

@@ -8,6 +8,7 @@ use std::fmt::{self, Write as _};
 use control::report::advice_for_pairs;
 use election::{Criterion, Failback, Health, Kind, Members, NodeId, WhenAllFail, ranking, sizes};
 
+use super::attach::real_members;
 use super::{Attach, ClusterConfig, Config, HooksConfig, OnFenceFailure, Repeat};
 
 /// Returns the report. `processes` is the number of processes on the server, if the configuration
@@ -69,7 +70,7 @@ impl ReportText {
             Attach::Follows => "an observer that attaches to the members".to_owned(),
         };
         self.line("this server", &format_args!("{}, {what}", node.name));
-        for (name, member) in state.members.iter() {
+        for (name, member) in real_members(&state.members) {
             let kind = member.kind.name();
             let (address, priority) = (&member.address, member.priority);
             // The priority is for servers.
@@ -127,7 +128,7 @@ impl ReportText {
 
     fn roles(&mut self, config: &Config) {
         let state = &config.cluster.state;
-        let members = state.members.iter().filter(|(_, member)| member.kind != Kind::Witness);
+        let members = real_members(&state.members).filter(|(_, it)| it.kind != Kind::Witness);
         let members = members.count();
         for (role, size) in state.policy.roles.iter().zip(sizes(&state.policy.roles, members)) {
             let what = format!("{size} of {members} members when all are there ({})", role.share);

@@ -91,7 +91,7 @@ fn not_a_member(name: &NodeId, at: Option<&Location>, heads: &[Head], problems: 
     let message = format!("this server is {} ({source}), but {NO_MEMBER}", quoted(name.as_str()));
     let help = format!(
         "the members are {}{more}; set [node] name in node.toml (for a check, --node-file can name \
-         another node.toml), or add this server",
+         another node.toml), add this server, or make it an observer with [node] attach = true",
         names.join(", ")
     );
     problems.add_near(at, Mistake::new(message, help));

@@ -34,14 +34,12 @@ use super::keepers::renewal::RenewalKeeper;
 use super::keepers::roster::KnownNodes;
 use super::keepers::sleep::GoingToSleep;
 use super::look_ups::LookUps;
-use super::observers;
 use super::orders::Forwards;
 use super::peers::{PeerEvent, Peers, is_stop};
 use super::says::Says;
 use super::store::{StoreMember, StoreNews};
 use super::view::picture::{Background, Picture};
 use super::view::reports::Reports;
-use crate::config::Attach;
 use crate::state::directory::{Storage, StorageEvent};
 use crate::tls::TlsMaterial;
 use apply_reload::{CheckedFiles, Reloading};
@@ -317,11 +315,6 @@ impl Driver {
             DriverEvent::Executor(None) => self.handle_executor_gone(cleaned),
             DriverEvent::CleanedUp(success) => self.handle_cleaned_up(success, cleaned),
             DriverEvent::Store(news) => self.handle_store(news),
-            DriverEvent::Operator(request)
-                if self.background.config().node.attach == Attach::Follows =>
-            {
-                observers::refuse(request, self.background.me());
-            }
             DriverEvent::Operator(Request::Say(request)) => self.handle_say(request),
             DriverEvent::Operator(request) => {
                 self.forwards.take(request, &mut self.node, &self.peers, self.background.me());

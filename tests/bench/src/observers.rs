@@ -244,7 +244,8 @@ impl Observers {
             let (events, heard) = mpsc::channel(WAITING);
             let state = Arc::new(parse(&sources, &name)?.cluster.state);
             let look_ups = LookUps::new(|_, _| false);
-            let beginning = Beginning { state, look_ups, events };
+            let listed = state.members.clone();
+            let beginning = Beginning { state, listed, look_ups, events };
             let listener = listen(heard, number, cluster, Arc::clone(&known), Arc::clone(&links));
             followers.push((own, beginning, listener));
         }

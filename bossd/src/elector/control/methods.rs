@@ -108,6 +108,31 @@ impl Asked {
 }
 
 impl Asked {
+    /// Returns whether only a member can answer, and not an attached observer.
+    pub fn is_for_members(&self) -> bool {
+        match self {
+            Self::Comparison(_)
+            | Self::Apply(_)
+            | Self::Preview(_)
+            | Self::Change(_)
+            | Self::FoundAnew(_)
+            | Self::CreateToken(_)
+            | Self::Tokens
+            | Self::RevokeToken(_)
+            | Self::Message(_) => true,
+            Self::Fixed(_)
+            | Self::Status
+            | Self::StatusStream
+            | Self::Explanation { .. }
+            | Self::History
+            | Self::Hooks
+            | Self::Plan(_)
+            | Self::Reload { .. }
+            | Self::Tasks
+            | Self::ChangeTask(_) => false,
+        }
+    }
+
     /// Describes a call that needs the right to change things, for the log. Returns `None` for
     /// other calls.
     pub fn change(&self) -> Option<String> {

@@ -27,6 +27,7 @@ use super::methods::{self, Asked};
 use super::permissions::{Access, Rights, groups_of};
 use super::{Caller, Channels};
 use crate::clock::{AlarmTimer, now, pause};
+use crate::config::Attach;
 use crate::elector::view::picture::Picture;
 
 /// The largest number of open connections. Each uses two descriptors and up to two megabytes.
@@ -230,6 +231,11 @@ impl Connection {
             }
             let text = self.access.borrow().needed_for(needed);
             return Ok(Err(Refusal::new(RefusalKind::NotPermitted, text).into()));
+        }
+        let attach = self.shared.pictures.borrow().background.config().node.attach;
+        if attach == Attach::Follows && asked.is_for_members() {
+            let text = format!("{me} only follows the cluster: run this command on a member");
+            return Ok(Err(Refusal::new(RefusalKind::Refused, text).into()));
         }
         match asked {
             Asked::Fixed(reply) => Ok(Ok(reply)),

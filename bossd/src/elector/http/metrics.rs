@@ -87,6 +87,10 @@ fn members(out: &mut Text, status: &Status) {
     let connected = all.iter().filter(|member| member.connected).count();
     let help = "How many members are connected, with this server.";
     out.one(Gauge, "boss_members_connected", help, connected as f64);
+    let help = "How many observers are attached to the members; 0 on such an observer.";
+    out.one(Gauge, "boss_observers_attached", help, f64::from(status.observers.attached));
+    let help = "How many of these observers report a problem.";
+    out.one(Gauge, "boss_observers_in_trouble", help, f64::from(status.observers.in_trouble));
     if all.len() > MOST_MEMBERS {
         return;
     }

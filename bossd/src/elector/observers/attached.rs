@@ -17,6 +17,7 @@ use crate::state::extensions::{decode, to_bytes};
 const LONGEST_NAMES: usize = 16 * 1024;
 /// The number of observers whose problems a member tells. The sum is right with more.
 const MOST_TROUBLED: usize = 16;
+const SHARED: &str = "several servers have this name: give each its own name and certificate";
 
 /// The observers of one member. Only those count for which it is the first choice, so that the sum over
 /// all members has each once.
@@ -51,36 +52,43 @@ pub struct Attached {
 
 #[derive(Debug, Default)]
 struct Present {
-    /// By name, the number of the connection and the last report.
-    observers: BTreeMap<String, (u64, Report)>,
+    /// By name, the open connections, the newest one last. The connection of a host that has rebooted stays
+    /// open for a while.
+    observers: BTreeMap<String, Vec<ObserverConnection>>,
     connections: u64,
     has_changed: bool,
 }
 
+#[derive(Debug)]
+struct ObserverConnection {
+    number: u64,
+    incarnation: u128,
+    report: Report,
+}
+
 impl Attached {
-    /// Adds an observer. Returns the number of its connection. A new connection replaces the last one.
-    pub fn add(&self, name: &str, report: Report) -> u64 {
+    /// Adds an observer. Returns the number of its connection. The report of the newest one counts.
+    pub fn add(&self, name: &str, incarnation: u128, report: Report) -> u64 {
         let mut present = lock(&self.present);
         present.connections += 1;
-        let connection = present.connections;
-        present.observers.insert(name.to_owned(), (connection, shortened(report)));
+        let number = present.connections;
+        let open = present.observers.entry(name.to_owned()).or_default();
+        open.reserve_exact(1);
+        open.push(ObserverConnection { number, incarnation, report: shortened(report) });
         present.has_changed = true;
-        connection
+        number
     }
 
     /// Handles a new report, or the end of the connection for `None`.
     pub fn set(&self, name: &str, connection: u64, report: Option<Report>) {
         let mut present = lock(&self.present);
-        if present.observers.get(name).is_none_or(|(known, _)| *known != connection) {
-            return;
+        let Some(open) = present.observers.get_mut(name) else { return };
+        match (open.iter_mut().find(|it| it.number == connection), report) {
+            (Some(known), Some(report)) => known.report = shortened(report),
+            _ => open.retain(|it| it.number != connection),
         }
-        match report {
-            Some(report) => {
-                present.observers.insert(name.to_owned(), (connection, shortened(report)));
-            }
-            None => {
-                present.observers.remove(name);
-            }
+        if open.is_empty() {
+            present.observers.remove(name);
         }
         present.has_changed = true;
     }
@@ -112,13 +120,15 @@ impl Present {
     fn list(&self) -> ObserverList {
         let mut list = ObserverList::default();
         let mut room = LONGEST_NAMES;
-        for (name, (_, report)) in self.observers.iter().filter(|(_, (_, report))| report.is_first)
-        {
+        for (name, open) in &self.observers {
+            let Some(newest) = open.last().filter(|it| it.report.is_first) else { continue };
             list.attached += 1;
-            if let Some(trouble) = &report.trouble {
+            let is_shared = open.iter().any(|it| it.incarnation != newest.incarnation);
+            if let Some(trouble) = is_shared.then_some(SHARED).or(newest.report.trouble.as_deref())
+            {
                 list.in_trouble += 1;
                 if list.troubled.len() < MOST_TROUBLED {
-                    list.troubled.push((name.clone(), trouble.clone()));
+                    list.troubled.push((name.clone(), trouble.to_owned()));
                 }
             }
             // The length precedes the name.
@@ -176,11 +186,11 @@ mod tests {
     #[test]
     fn each_observer_counts_once_and_a_late_end_of_an_old_connection_removes_nothing() {
         let (alpha, beta) = (Attached::default(), Attached::default());
-        let old = alpha.add("web-1", report(true, None));
-        alpha.add("web-1", report(true, Some("web-1: its disk is full")));
-        alpha.add("web-2", report(false, None));
-        beta.add("web-1", report(false, None));
-        let second = beta.add("web-2", report(true, None));
+        let old = alpha.add("web-1", 1, report(true, None));
+        alpha.add("web-1", 1, report(true, Some("web-1: its disk is full")));
+        alpha.add("web-2", 1, report(false, None));
+        beta.add("web-1", 1, report(false, None));
+        let second = beta.add("web-2", 1, report(true, None));
         alpha.set("web-1", old, None);
         assert_eq!((alpha.tell(), beta.tell(), beta.tell()), (Some((0, 1)), Some((0, 1)), None));
         let lists = [("alpha", alpha.told().list), ("beta", beta.told().list)];
@@ -194,11 +204,23 @@ mod tests {
     }
 
     #[test]
+    fn two_servers_with_one_name_are_a_problem_and_either_can_stay() {
+        let attached = Attached::default();
+        attached.add("web-1", 1, report(true, None));
+        let second = attached.add("web-1", 2, report(true, None));
+        attached.tell();
+        assert_eq!(attached.told().list.troubled, [("web-1".to_owned(), SHARED.to_owned())]);
+        attached.set("web-1", second, None);
+        assert_eq!(attached.tell(), Some((1, 1)));
+        assert_eq!(attached.told().list.in_trouble, 0);
+    }
+
+    #[test]
     fn the_list_of_thousands_fits_into_a_report_of_health() {
         let attached = Attached::default();
         for number in 0..4_000 {
             let name = format!("a-long-name-of-an-observer-{number:04}");
-            attached.add(&name, report(true, Some(&"ä".repeat(1_000))));
+            attached.add(&name, 1, report(true, Some(&"ä".repeat(1_000))));
         }
         assert_eq!(attached.tell(), Some((0, 4_000)));
         let PublishedList { list, bytes } = attached.told();

@@ -30,14 +30,12 @@ mod tests;
 
 use std::sync::Arc;
 
-use control::interface::{Refusal, RefusalKind};
-use election::{ClusterState, Incarnation, NodeId};
+use election::{ClusterState, Incarnation, Members, NodeId};
 use tokio::sync::{mpsc, watch};
 
 use self::attached::Attached;
 use self::follow::{Follower, Following};
 use self::relay::RelayPort;
-use super::control::Request;
 use super::look_ups::LookUps;
 use super::peers::PeerEvent;
 use super::peers::hello::{self, Hello, Local};
@@ -129,6 +127,8 @@ impl Own {
 /// The state with which an observer starts, and where its events go.
 pub struct Beginning {
     pub state: Arc<ClusterState>,
+    /// The members in cluster.toml.
+    pub listed: Members,
     pub look_ups: LookUps,
     pub events: mpsc::Sender<PeerEvent>,
 }
@@ -150,17 +150,5 @@ pub fn start(
             tokio::spawn(follower.run());
             Ok(())
         }
-    }
-}
-
-/// Refuses a request for a change on an observer that is not a member.
-pub fn refuse(request: Request, me: &NodeId) {
-    let text = format!("{me} only follows the cluster: run this command on a member");
-    let refusal = Refusal::new(RefusalKind::Refused, text);
-    // These fail if the client has given up.
-    match request {
-        Request::Change(change) => drop(change.reply.send(Err(refusal))),
-        Request::Preview(preview) => drop(preview.reply.send(Err(refusal))),
-        Request::Say(say) => drop(say.reply.send(Err(refusal))),
     }
 }

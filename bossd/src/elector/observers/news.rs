@@ -5,7 +5,9 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use control::model::{Level, Presence, Status};
-use election::{ClusterId, Envelope, Message, Moment, Phase, Snapshot, Span, Standing, Version};
+use election::{
+    ClusterId, Envelope, Message, Moment, NodeId, Phase, Snapshot, Span, Standing, Version,
+};
 
 use super::wire::{self, PassedOn, kind};
 use crate::elector::peers::Frame;
@@ -16,7 +18,7 @@ use crate::elector::view::picture::Picture;
 use crate::state::extensions::to_bytes;
 
 /// The shortest time between two cluster states, and between two reports about the members. A new boss
-/// is told at once.
+/// is told at once, and so are other voters: the present ones may all be gone a moment later.
 const BETWEEN_TWO: Span = Span::from_secs(1);
 /// The time between two signs of life.
 pub const ALIVE: Span = Span::from_secs(5);
@@ -72,6 +74,8 @@ pub struct Editor {
     last: Bulletin,
     at: Moment,
     state_at: Moment,
+    /// The members with a vote in the last state.
+    voters: Vec<NodeId>,
     presence_at: Moment,
     /// What was last told about the members, without the times.
     presence: Option<AbsencesAndAlarms>,
@@ -92,6 +96,7 @@ impl Default for Editor {
             last,
             at: never,
             state_at: never,
+            voters: Vec::new(),
             presence_at: never,
             presence: None,
             heard: Vec::new(),
@@ -116,13 +121,15 @@ impl Editor {
 
         let version = snapshot.state.version;
         let known = self.last.state.as_ref().map(|(version, _)| *version);
+        let voters = || snapshot.state.members.voting();
         if let Some(heartbeat) = &heartbeat
             && known != Some(version)
             && !snapshot.state.is_unborn()
-            && (known.is_none() || self.state_at.plus(BETWEEN_TWO).over_when_either(now))
+            && (voters().ne(&self.voters) || self.state_at.plus(BETWEEN_TWO).over_when_either(now))
             && let Some(part) = part(&state(heartbeat, snapshot))
         {
             (self.last.state, self.state_at) = (Some((version, part)), now);
+            self.voters = voters().cloned().collect();
             has_changed = true;
         }
 
@@ -138,7 +145,9 @@ impl Editor {
         }
 
         let presence_is_due = self.presence_at.plus(BETWEEN_TWO).over_when_either(now);
-        if is_first || presence_is_due {
+        // A server that was removed would report that all members are lost.
+        let is_member = snapshot.state.members.find(&snapshot.me).is_some();
+        if is_member && (is_first || presence_is_due) {
             let (told, report) = presence(picture.status());
             if self.presence.as_ref() != Some(&told) {
                 self.last.presence = part(&Frame::new(kind::PRESENCE, report.to_body()));

@@ -113,8 +113,16 @@ struct Office {
     bulletins: watch::Sender<Arc<Bulletin>>,
     /// The ids of the cluster. They change with the authorities, and then all observers connect again.
     ids: Mutex<Arc<[u128]>>,
-    /// The members that were removed. An observer can have been one of them meanwhile.
-    removed: watch::Sender<Vec<NodeId>>,
+    removed: watch::Sender<Removed>,
+}
+
+/// The members that were removed.
+#[derive(Default, PartialEq)]
+struct Removed {
+    /// An observer can have been one of them meanwhile.
+    others: Vec<NodeId>,
+    /// This server hears nothing of the cluster any more.
+    this_server: bool,
 }
 
 /// Writes the bulletins until the election's thread ends.
@@ -131,7 +139,7 @@ pub(super) async fn serve(
     let (mut composed, mut editor) = (own.composed.clone(), Editor::default());
     let (bulletins, _) = watch::channel(Arc::new(editor.last()));
     let ids = Mutex::new(own.ids(&own.tls.borrow().clone()).into());
-    let (removed, _) = watch::channel(Vec::new());
+    let (removed, _) = watch::channel(Removed::default());
     let office = Arc::new(Office { own, attached, bulletins, ids, removed });
     tokio::spawn(accept(listener, Arc::clone(&office)));
     let mut lines = Allowance::new(LINES, BETWEEN_LINES, clock::now());
@@ -139,10 +147,12 @@ pub(super) async fn serve(
     while composed.changed().await.is_ok() {
         let picture = composed.borrow_and_update().clone();
         let Some(picture) = picture else { continue };
-        office.set_removed(&picture.snapshot.state.removed);
         if let Some(bulletin) = editor.edit(clock::now(), &picture) {
             office.bulletins.send_replace(Arc::new(bulletin));
         }
+        let state = &picture.snapshot.state;
+        let this_server = state.members.find(&office.own.me).is_none();
+        office.set_removed(Removed { others: state.removed.clone(), this_server });
         if let Some((before, after)) = office.attached.tell()
             && before != after
             && lines.take(clock::now()).is_some()
@@ -233,7 +243,8 @@ async fn attend(stream: TcpStream, acceptor: &TlsAcceptor, office: &Office) -> R
     let introduction = timeout(PATIENCE, Box::pin(introduce(stream, acceptor, office)));
     let mut observer = introduction.await.map_err(|_| End::Silent)??;
     let name = observer.attach.hello.node.clone();
-    let connection = office.attached.add(&name, observer.attach.report.clone());
+    let (life, report) = (observer.attach.hello.incarnation, observer.attach.report.clone());
+    let connection = office.attached.add(&name, life, report);
     let outcome = tell(&mut observer, &name, connection, office).await;
     office.attached.set(&name, connection, None);
     outcome
@@ -270,17 +281,27 @@ async fn tell(
     let Introduced { stream, attach, ids } = observer;
     let mut bulletins = office.bulletins.subscribe();
     let mut removed = office.removed.subscribe();
-    // It may have been removed during its introduction.
-    removed.mark_changed();
     let (mut told, mut arrived, mut bytes) = (None, Vec::new(), [0_u8; 256]);
     let mut end = None;
     loop {
+        // After each of these ends, the next introduction gets the reason.
+        let is_last = {
+            let removed = removed.borrow_and_update();
+            if removed.others.iter().any(|gone| gone.as_str() == name) {
+                return Ok(());
+            }
+            removed.this_server
+        };
         let bulletin = Arc::clone(&bulletins.borrow_and_update());
         let frames = bulletin.after(told, attach.has);
         told = Some(bulletin.number);
         drop(bulletin);
         if !frames.is_empty() {
             timeout(PATIENCE, send(stream, frames)).await.map_err(|_| End::Silent)??;
+        }
+        if is_last {
+            // The last bulletin names the voters that remain.
+            return Ok(());
         }
         if !Arc::ptr_eq(ids, &office.ids()) {
             // Not all at once: an observer should keep its other connection meanwhile.
@@ -291,14 +312,7 @@ async fn tell(
         }
         tokio::select! {
             changed = bulletins.changed() => if changed.is_err() { return Ok(()) },
-            changed = removed.changed() => {
-                if changed.is_err() {
-                    return Ok(());
-                }
-                if removed.borrow().iter().any(|gone| gone.as_str() == name) {
-                    return Err(End::Refused(office.why_removed(name)));
-                }
-            }
+            changed = removed.changed() => if changed.is_err() { return Ok(()) },
             read = stream.read(&mut bytes) => {
                 let length = read?;
                 if length == 0 {
@@ -340,32 +354,28 @@ impl Office {
         }
     }
 
-    /// Ends the connections of servers that were removed since.
-    fn set_removed(&self, removed: &[NodeId]) {
+    /// Ends the connections of servers that were removed since, or all of them.
+    fn set_removed(&self, removed: Removed) {
         self.removed.send_if_modified(|known| {
-            let has_changed = known.as_slice() != removed;
-            if has_changed {
-                removed.clone_into(known);
-            }
+            let has_changed = *known != removed;
+            *known = removed;
             has_changed
         });
     }
 
-    fn why_removed(&self, name: &str) -> String {
-        let cluster = &self.own.cluster;
-        format!(
-            "{name} was removed from cluster {cluster}, so its certificate is refused: run `bossctl \
-             member add` on a member to take it back, or issue a certificate with another name"
-        )
-    }
-
     /// Refuses a member, because the election needs its connections to the others, and a server that
-    /// was removed (M6).
+    /// was removed (M6). Refuses all if this server was removed.
     fn check_list(&self, hello: &Hello) -> Result<(), String> {
         let (cluster, name) = (&self.own.cluster, NodeId::new(&hello.node));
         let composed = self.own.composed.borrow();
         let Some(picture) = composed.as_ref() else { return Ok(()) };
         let state = &picture.snapshot.state;
+        if state.members.find(&self.own.me).is_none() {
+            return Err(format!(
+                "it was removed from cluster {cluster}. If all voters were replaced, give {name} a \
+                 cluster.toml with the present ones, and restart bossd on {name}"
+            ));
+        }
         if state.members.find(&name).is_some() {
             return Err(format!(
                 "{name} is a member of cluster {cluster}, but its own cluster.toml does not list it: \
@@ -373,7 +383,11 @@ impl Office {
             ));
         }
         if state.removed.contains(&name) {
-            return Err(self.why_removed(name.as_str()));
+            return Err(format!(
+                "{name} was removed from cluster {cluster}, so its certificate is refused: run \
+                 `bossctl member add` on a member to take it back, or issue a certificate with \
+                 another name"
+            ));
         }
         Ok(())
     }

@@ -136,7 +136,8 @@ async fn an_observer_hears_the_state_and_each_boss_as_from_the_leader() {
     served.pictures.send_replace(Some(picture(5)));
     let (sender, mut events) = mpsc::channel(64);
     let state = Arc::new(served.file("web-7"));
-    let beginning = Beginning { state, look_ups: here(), events: sender };
+    let listed = state.members.clone();
+    let beginning = Beginning { state, listed, look_ups: here(), events: sender };
     let following = Arc::<Following>::default();
     let follower = Follower::new(served.own("web-7", 9), beginning, Arc::clone(&following));
     tokio::spawn(follower.run());

@@ -10,7 +10,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 
 use crate::elector::peers::frame::{LENGTH, announced};
 use crate::elector::peers::hello::Hello;
-use crate::elector::peers::{Frame, FrameError};
+use crate::elector::peers::{Frame, FrameError, certificate_trouble};
 use crate::state::SchemaError;
 use crate::state::extensions::{decode, to_bytes};
 
@@ -67,8 +67,13 @@ pub struct PassedOn {
 /// Why a connection ended.
 #[derive(Debug, thiserror::Error)]
 pub enum End {
-    #[error("{0}")]
+    #[error("{}", in_words(.0))]
     Io(#[from] io::Error),
+    #[error(
+        "its TCP port cannot be reached ({0}). Does bossd run there with `attach = true`, and do the \
+         firewalls let TCP through?"
+    )]
+    Unreachable(io::Error),
     #[error("the other side sent {0}")]
     Frame(#[from] FrameError),
     #[error("the other side sent an invalid message: {0}")]
@@ -79,6 +84,20 @@ pub enum End {
     Silent,
     #[error("the authorities of the cluster have changed")]
     Renewed,
+}
+
+/// Replaces the errors of TLS by texts for an operator.
+fn in_words(error: &io::Error) -> String {
+    let text = error.to_string();
+    if error.kind() == io::ErrorKind::UnexpectedEof {
+        "the connection has ended".to_owned()
+    } else if let Some(why) = certificate_trouble(&text) {
+        format!("its certificate {why}")
+    } else if let Some(alert) = text.strip_prefix("received fatal alert: ") {
+        format!("it refuses the certificate of this server ({alert}): see `bossd --check` here")
+    } else {
+        text
+    }
 }
 
 /// Creates a frame. Later versions add fields as extensions after the body.

@@ -62,7 +62,7 @@ use tracing::{debug, info};
 
 pub use self::frame::{Frame, FrameError, MAX_DATAGRAM, MAX_FRAME, PROTOCOL_MAJOR, PROTOCOL_MINOR};
 pub use self::hello::MAX_CANONICAL;
-pub use self::setback::{STOPS, is_stop};
+pub use self::setback::{STOPS, certificate_trouble, is_stop};
 pub use self::settings::{PeerAddress, PeerSettings};
 pub use self::state::{QUEUE_BYTES, QUEUE_FRAMES, Reach};
 pub use self::transport::{IDLE_TIMEOUT, KEEP_ALIVE};

@@ -92,7 +92,7 @@ fn ended(peer: &str, reason: &str) -> String {
 /// Converts the verifier's error about a certificate to a text with the remedy, without the times
 /// that change with each attempt. The patterns are those of the pinned rustls, and a test checks
 /// them.
-fn certificate_trouble(reason: &str) -> Option<&'static str> {
+pub fn certificate_trouble(reason: &str) -> Option<&'static str> {
     const TROUBLES: [(&str, &str); 8] = [
         ("not valid yet", "is not valid yet: check the clock of both servers (timedatectl)"),
         (

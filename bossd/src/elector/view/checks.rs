@@ -15,7 +15,7 @@ pub(super) fn outcome(check: &Check) -> String {
 }
 
 /// Returns a sentence for a node that knows which one is meant.
-pub(super) fn of_it(check: &Check) -> String {
+pub(in crate::elector) fn of_it(check: &Check) -> String {
     format!("its check {} {}", check.name, outcome(check))
 }
 

@@ -1,7 +1,7 @@
 //! The views for operators: status, posture, explanation and history, computed from facts. Nothing
 //! is decided here.
 
-mod checks;
+pub(super) mod checks;
 pub mod chronicle;
 pub mod copy_on_write;
 pub mod explain;

@@ -15,6 +15,8 @@ use std::collections::BTreeSet;
 use control::model::{Level, Posture, Status};
 use election::{Moment, Span};
 
+use crate::elector::observers::follow::DETACHED;
+
 pub use alarms::{not_ready, of_lost, still_active};
 pub use certificate::{CertificateEnd, EXPIRES_SOON_DAYS, ends};
 pub(super) use store_findings::has_store_vote;
@@ -78,6 +80,11 @@ pub fn judge(status: &Status) -> Posture {
     if let Some(text) = this_node::removed(status) {
         // This node no longer sees the cluster.
         found.push((Level::Degraded, text));
+        found.extend(alarms);
+    } else if let Some(alarm) = status.alarms.iter().find(|it| it.text.contains(DETACHED)) {
+        // Neither does this observer. It keeps the last boss for a few seconds.
+        let level = if status.boss.is_some() { Level::Degraded } else { Level::Unsafe };
+        found.push((level, alarm.text.clone()));
         found.extend(alarms);
     } else {
         cluster::quorum(status, &mut found);

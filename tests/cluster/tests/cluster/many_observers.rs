@@ -5,6 +5,7 @@ use std::fs;
 
 use bossctl::playground::cluster::Plan;
 use control::message::Say;
+use control::model::{Level, Status};
 use harness::{Bed, Seen, http, observers, until};
 
 use crate::hooks_under_fire::{ctl, wrote};
@@ -31,14 +32,20 @@ fn plan() -> Plan {
 /// Removes the observers from the list of members, and lets them attach.
 fn attach(bed: &Bed) {
     for index in 0..bed.size() {
-        let file = bed.node(index).config();
-        let text = fs::read_to_string(&file).expect("a file");
-        let is_observer = |part: &&str| part.starts_with("[[member]]\nname = \"web-");
-        let parts: Vec<_> = text.split("\n\n").filter(|part| !is_observer(part)).collect();
-        assert_eq!(text.split("\n\n").count() - parts.len(), OBSERVERS, "{text}");
-        fs::write(&file, parts.join("\n\n")).expect("written");
+        let text = fs::read_to_string(bed.node(index).config()).expect("a file");
+        fs::write(bed.node(index).config(), without(&text, &["web-"])).expect("written");
     }
     observers::attach(bed);
+}
+
+/// Returns a cluster.toml without the members whose names begin with one of these.
+fn without(text: &str, names: &[&str]) -> String {
+    let is_one = |part: &&str| {
+        names.iter().any(|name| part.starts_with(&format!("[[member]]\nname = \"{name}")))
+    };
+    let rest = text.split("\n\n").filter(|part| !is_one(part)).collect::<Vec<_>>().join("\n\n");
+    assert_ne!(rest, text);
+    rest
 }
 
 /// Waits until all members that run count every observer once, and none at a member that is away.
@@ -99,6 +106,13 @@ fn observers_that_are_not_members_follow_the_cluster_and_move_when_their_voter_d
     assert!(code != Some(0) && said.contains("web-1 only follows the cluster"), "{said}");
     let (code, said) = ctl(&bed, VOTERS, &["pause"]);
     assert!(code != Some(0) && said.contains("run this command on a member"), "{said}");
+    let file = bed.node(VOTERS).config().display().to_string();
+    let (code, said) = ctl(&bed, VOTERS, &["apply", &file]);
+    assert!(code != Some(0) && said.contains("run this command on a member"), "{said}");
+    for verb in ["status", "explain"] {
+        let (code, said) = ctl(&bed, boss.index, &[verb, "web-1"]);
+        assert!(code == Some(1) && said.contains("web-1 is an attached observer"), "{said}");
+    }
 
     // Another voter than the boss dies: the observers move, and the boss stays.
     let lost = (boss.index + 2) % VOTERS;
@@ -116,4 +130,76 @@ fn observers_that_are_not_members_follow_the_cluster_and_move_when_their_voter_d
     told(&bed, &format!("boss {}", next.name));
     all_attached(&mut bed, Some(&boss.name));
     assert_eq!(bed.judge(Some(&next)).len(), 2, "one failover");
+}
+
+/// Waits until the status of a node fulfils this condition.
+fn says(bed: &mut Bed, index: usize, what: &str, so: impl Fn(&Status) -> bool) {
+    bed.until(what, |seen| seen[index].status().is_some_and(&so).then_some(()));
+}
+
+/// The removed voters keep running. One observer runs meanwhile, and the other one is off.
+#[test]
+fn observers_follow_a_cluster_whose_voters_are_all_replaced() {
+    let names = ["alpha", "beta", "delta", "epsilon", "web-1", "web-2"];
+    let [alpha, beta, delta, epsilon, running, off] = [0, 1, 2, 3, 4, 5];
+    let mut bed = Bed::prepare_at(&quick(&names), &observers::places(names.len()));
+    attach(&bed);
+    let all = fs::read_to_string(bed.node(off).config()).expect("a file");
+    for index in [alpha, beta, running, off] {
+        fs::write(bed.node(index).config(), without(&all, &["delta", "epsilon"])).expect("written");
+        bed.start_node(index).expect("started");
+    }
+    bed.boss();
+    let is_at_both = |status: &Status| status.notes.iter().any(|note| note.contains("a and "));
+    says(&mut bed, running, "it is attached to both voters", is_at_both);
+    bed.node(off).stop();
+    bed.gone(off);
+
+    let succeeds = |bed: &Bed, index: usize, arguments: &[&str]| {
+        until(&arguments.join(" "), || (ctl(bed, index, arguments).0 == Some(0)).then_some(()));
+    };
+    for new in [delta, epsilon] {
+        bed.start_node(new).expect("started");
+        let own = until("its status", || bed.node(new).status().ok());
+        let address = &own.member(names[new]).expect("it is in its file").address;
+        succeeds(&bed, alpha, &["member", "add", names[new], address]);
+        says(&mut bed, alpha, "it has a vote", |status| {
+            status.member(names[new]).is_some_and(|member| member.voter)
+        });
+    }
+    succeeds(&bed, delta, &["switchover", "--to", "delta"]);
+    for old in ["alpha", "beta"] {
+        succeeds(&bed, delta, &["member", "remove", old]);
+    }
+    succeeds(&bed, delta, &["switchover", "--to", "epsilon"]);
+    let follows = |status: &Status| {
+        status.boss.as_ref().is_some_and(|boss| boss.node == "epsilon")
+            && status.quorum.connected == 2
+            && status.member("beta").is_none()
+    };
+    says(&mut bed, running, "the running observer follows the new voters", follows);
+
+    // With its old file, the other one says what to do, and nothing about the cluster.
+    bed.start_node(off).expect("started");
+    says(&mut bed, off, "it knows no voter", |status| {
+        let reasons = status.posture.reasons.join("\n");
+        let has_remedy = reasons.contains("give web-2 a cluster.toml with the present ones");
+        status.posture.level == Level::Unsafe && has_remedy && !reasons.contains("quorum")
+    });
+    fs::write(bed.node(off).config(), without(&all, &["alpha", "beta"])).expect("written");
+    crate::steps::restart(&mut bed, off);
+    says(&mut bed, off, "it follows the voters of its new file", follows);
+}
+
+#[test]
+fn the_members_show_a_check_that_fails_on_an_observer() {
+    let mut bed = Bed::prepare_at(&quick(&["alpha", "web-1"]), &observers::places(2));
+    attach(&bed);
+    let text = fs::read_to_string(bed.node(1).config()).expect("a file");
+    let check = "\n[[check]]\nname = \"web\"\nrun = [\"/bin/false\"]\n";
+    fs::write(bed.node(1).config(), text + check).expect("written");
+    bed.start_all().expect("started");
+    says(&mut bed, 0, "the problem of the observer", |status| {
+        status.observers.troubled.iter().any(|it| it.text.contains("check web fails"))
+    });
 }

@@ -34,9 +34,7 @@ impl Connection {
         let picture = self.picture();
         let name = node.unwrap_or(&picture.status().node);
         let Some(explanation) = explain(&picture, now(), name) else {
-            let known: Vec<_> =
-                picture.status().members.iter().map(|member| member.name.as_str()).collect();
-            let text = format!("no member is called {name}; there are {}", known.join(", "));
+            let text = picture.status().no_member(name);
             return Err(Refusal::new(RefusalKind::UnknownNode, text).into());
         };
         Ok(serde_json::to_value(ExplainReply { explanation }).expect("an explanation is JSON"))

@@ -1,6 +1,7 @@
 //! The connection of an observer to one member: introduces the observer, then passes on what the member
 //! says.
 
+use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,6 +16,7 @@ use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
+use super::places::Ending;
 use crate::elector::look_ups::LookUps;
 use crate::elector::observers::news::ALIVE;
 use crate::elector::observers::wire::{self, AttachRequest, End, Report, kind};
@@ -24,6 +26,8 @@ use crate::elector::peers::{Frame, MAX_FRAME};
 
 /// How long a member may take to accept this observer. The next one may answer.
 const INTRODUCTION: Duration = Duration::from_secs(5);
+/// The part of that time in which its host must answer.
+const CONNECTING: Duration = Duration::from_secs(4);
 /// After three signs of life that did not come, the member counts as lost.
 const SILENCE: Duration = Duration::from_nanos(3 * ALIVE.as_nanos());
 
@@ -35,7 +39,7 @@ pub enum Heard {
         incarnation: u128,
     },
     News(Frame),
-    Ended(String),
+    Ended(Ending, String),
 }
 
 /// What is needed for a connection.
@@ -43,8 +47,8 @@ pub struct Link {
     pub own: Own,
     pub look_ups: LookUps,
     pub member: String,
-    /// The address in the list of members.
-    pub address: String,
+    /// They are tried in this order.
+    pub addresses: Vec<String>,
     pub has: Option<(u64, u64)>,
     pub report: watch::Receiver<Report>,
     /// The name of the member goes with each message.
@@ -54,24 +58,16 @@ pub struct Link {
 impl Link {
     /// Runs until the connection ends, and tells why.
     pub async fn run(self) {
-        let why = match self.carry().await {
-            Ok(()) => "the connection has ended".to_owned(),
-            Err(end) => end.to_string(),
+        let (ending, why) = match self.carry().await {
+            Ok(()) => (Ending::Other, "the connection has ended".to_owned()),
+            Err(end @ End::Unreachable(_)) => (Ending::Unreachable, end.to_string()),
+            Err(end) => (Ending::Other, end.to_string()),
         };
-        self.tell(Heard::Ended(why)).await;
+        self.tell(Heard::Ended(ending, why)).await;
     }
 
     async fn carry(&self) -> Result<(), End> {
-        let addresses = self.look_ups.addresses(&self.address).await.map_err(End::Refused)?;
-        let mut outcome = Err(End::Silent);
-        for address in addresses {
-            let attach = timeout(INTRODUCTION, Box::pin(self.attach(address))).await;
-            outcome = attach.unwrap_or(Err(End::Silent));
-            if outcome.is_ok() {
-                break;
-            }
-        }
-        let (stream, welcome) = outcome?;
+        let (stream, welcome) = self.attach_anywhere().await?;
         self.tell(Heard::Attached { incarnation: welcome.incarnation }).await;
         let (mut arriving, mut leaving) = split(stream);
         // Neither is cancelled in the middle of a frame, except at the end of the connection.
@@ -79,6 +75,25 @@ impl Link {
             end = self.hear(&mut arriving) => end,
             end = self.send_reports(&mut leaving) => end,
         }
+    }
+
+    /// Tries each address. The error is that of the last one.
+    async fn attach_anywhere(&self) -> Result<(TlsStream<TcpStream>, Hello), End> {
+        let mut last = End::Silent;
+        for listed in &self.addresses {
+            let found = self.look_ups.addresses(listed).await.unwrap_or_else(|why| {
+                last = End::Refused(why);
+                Vec::new()
+            });
+            for address in found {
+                match timeout(INTRODUCTION, Box::pin(self.attach(address))).await {
+                    Ok(Ok(attached)) => return Ok(attached),
+                    Ok(Err(end)) => last = end,
+                    Err(_) => last = End::Silent,
+                }
+            }
+        }
+        Err(last)
     }
 
     async fn attach(&self, address: SocketAddr) -> Result<(TlsStream<TcpStream>, Hello), End> {
@@ -134,7 +149,8 @@ pub async fn introduce(
     let refused = |error: &dyn std::fmt::Display| End::Refused(error.to_string());
     let identity = Identity::new(&own.cluster, member).map_err(|error| refused(&error))?;
     let name = ServerName::try_from(identity.dns_name()).map_err(|error| refused(&error))?;
-    let stream = TcpStream::connect(address).await?;
+    let stream = timeout(CONNECTING, TcpStream::connect(address)).await;
+    let stream = stream.unwrap_or(Err(ErrorKind::TimedOut.into())).map_err(End::Unreachable)?;
     // Each frame is one packet. An error has no consequence.
     let _ = stream.set_nodelay(true);
     let mut stream = TlsConnector::from(client).connect(name, stream).await?;

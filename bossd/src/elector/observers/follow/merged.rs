@@ -8,8 +8,8 @@
 use std::collections::BTreeMap;
 
 use election::{
-    ClusterId, ClusterState, Envelope, Epoch, GivenRole, Incarnation, Message, Moment, NodeId,
-    RolePermit, Share, Span, Version,
+    ClusterId, ClusterState, Envelope, Epoch, GivenRole, Incarnation, Members, Message, Moment,
+    NodeId, RolePermit, Share, Span, Version,
 };
 
 use crate::config::with_observer;
@@ -88,11 +88,9 @@ impl Merged {
         }
     }
 
-    /// Returns the servers with a vote, with their addresses. A record in a store is no server.
+    /// Returns the [`voters`] of the latest state.
     pub fn voters(&self) -> impl Iterator<Item = (&str, String)> {
-        let servers = self.state.members.iter().filter(|(_, member)| !member.address.is_store());
-        let voters = servers.filter(|(_, member)| member.kind.votes());
-        voters.map(|(name, member)| (name.as_str(), member.address.to_string()))
+        voters(&self.state.members)
     }
 
     /// Returns the term and the index of the state that a member has sent.
@@ -240,6 +238,13 @@ impl Merged {
         }
         Some(from_leader(&envelope))
     }
+}
+
+/// Returns the servers with a vote, with their addresses. A record in a store is no server.
+pub fn voters(members: &Members) -> impl Iterator<Item = (&str, String)> {
+    let servers = members.iter().filter(|(_, member)| !member.address.is_store());
+    let voters = servers.filter(|(_, member)| member.kind.votes());
+    voters.map(|(name, member)| (name.as_str(), member.address.to_string()))
 }
 
 fn is_lost(event: &PeerEvent, member: &str) -> bool {

@@ -7,7 +7,7 @@ pub mod places;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use control::model::{Alarm, Level};
+use control::model::{Alarm, CheckState, Level};
 use election::{ClusterId, Moment, Span};
 use tokio::sync::{mpsc, watch};
 use tokio::task::AbortHandle;
@@ -15,15 +15,18 @@ use tracing::{info, warn};
 
 use self::link::{Heard, Link};
 use self::merged::Merged;
-use self::places::Places;
+use self::places::{Ending, Places};
 use super::wire::{LONGEST_TROUBLE, Report, kind};
 use super::{Beginning, Own};
 use crate::elector::look_ups::LookUps;
 use crate::elector::peers::PeerEvent;
+use crate::elector::view::checks::of_it;
 use crate::elector::view::picture::Picture;
 use crate::elector::view::posture::ends;
 use crate::{clock, journal};
 
+/// Part of the alarm of an observer without a connection.
+pub const DETACHED: &str = "attached to no member of the cluster";
 /// The messages of both connections that can wait.
 const WAITING: usize = 64;
 /// How often an observer without a connection looks whether another attempt is due.
@@ -52,9 +55,9 @@ impl Following {
     /// Returns the problem if this observer is attached to no member.
     pub fn alarm(&self, me: &str) -> Option<Alarm> {
         let shown = self.lock().clone();
-        let why = shown.trouble.filter(|_| shown.to.is_empty())?;
-        let text = format!("{me} is attached to no member of the cluster: {why}");
-        Some(Alarm { level: Level::Degraded, text })
+        let why = shown.trouble.as_deref().unwrap_or("its first attempt has no answer yet");
+        let text = format!("{me} is {DETACHED}, and hears of no new boss: {why}");
+        shown.to.is_empty().then_some(Alarm { level: Level::Degraded, text })
     }
 
     fn lock(&self) -> MutexGuard<'_, Attachments> {
@@ -70,6 +73,9 @@ pub struct Follower {
     shown: Arc<Following>,
     places: Places,
     merged: Merged,
+    /// The voters in cluster.toml with their addresses, until a member has sent the cluster state. The
+    /// voters on the disk may all have been replaced while this server was off.
+    listed: BTreeMap<String, String>,
     links: BTreeMap<String, MemberConnection>,
     inbox: mpsc::Receiver<(String, Heard)>,
     outbox: mpsc::Sender<(String, Heard)>,
@@ -84,12 +90,14 @@ struct MemberConnection {
 
 impl Follower {
     pub fn new(own: Own, beginning: Beginning, shown: Arc<Following>) -> Self {
-        let Beginning { state, look_ups, events } = beginning;
+        let Beginning { state, listed, look_ups, events } = beginning;
+        let listed = merged::voters(&listed).map(|(name, address)| (name.to_owned(), address));
+        let listed: BTreeMap<_, _> = listed.collect();
         let (now, cluster) = (clock::now(), own.cluster_ids.first().copied().unwrap_or_default());
         let merged =
             Merged::new(own.me.clone(), own.incarnation, ClusterId(cluster), (*state).clone());
         let mut places = Places::new(own.me.as_str(), now);
-        places.set_voters(merged.voters().map(|(name, _)| name));
+        places.set_voters(merged.voters().map(|(name, _)| name), listed.keys().map(String::as_str));
         let (outbox, inbox) = mpsc::channel(WAITING);
         Self {
             own,
@@ -98,6 +106,7 @@ impl Follower {
             shown,
             places,
             merged,
+            listed,
             links: BTreeMap::new(),
             inbox,
             outbox,
@@ -138,14 +147,16 @@ impl Follower {
         let (now, random) = (clock::now(), crate::elector::seed());
         let Some(member) = self.places.due(now, random) else { return };
         let voter = self.merged.voters().find(|(name, _)| *name == member);
-        let Some((_, address)) = voter else { return self.places.ended(now, &member, random) };
+        let listed = self.listed.get(&member).cloned();
+        let mut addresses: Vec<_> = voter.map(|it| it.1).into_iter().chain(listed).collect();
+        addresses.dedup();
         let is_first = self.places.is_alone();
         let (report, reports) = watch::channel(Report { is_first, trouble: self.trouble.clone() });
         let link = Link {
             own: self.own.clone(),
             look_ups: self.look_ups.clone(),
             member: member.clone(),
-            address,
+            addresses,
             has: self.merged.has(),
             report: reports,
             heard: self.outbox.clone(),
@@ -165,17 +176,27 @@ impl Follower {
                 let is_state = frame.kind == kind::STATE;
                 match self.merged.hear(member, frame) {
                     Ok(events) => self.tell(events).await,
-                    Err(error) => return self.end(member, &format!("it sent {error}")).await,
+                    Err(error) => {
+                        return self.end(member, Ending::Other, &format!("it sent {error}")).await;
+                    }
                 }
                 if self.merged.is_listed() {
-                    return self.end(member, "this server is a member now").await;
+                    return self.end(member, Ending::Other, "this server is a member now").await;
                 }
-                if is_state {
-                    self.places.set_voters(self.merged.voters().map(|(name, _)| name));
+                if is_state && self.merged.has().is_some() {
+                    self.follow_voters().await;
                 }
                 self.beat().await;
             }
-            Heard::Ended(why) => self.end(member, &why).await,
+            Heard::Ended(ending, why) => self.end(member, ending, &why).await,
+        }
+    }
+
+    /// Uses only the voters of the state that a member has sent.
+    async fn follow_voters(&mut self) {
+        self.listed.clear();
+        for other in self.places.set_voters(self.merged.voters().map(|(name, _)| name), []) {
+            self.end(&other, Ending::Other, "it has no vote any more").await;
         }
     }
 
@@ -196,11 +217,11 @@ impl Follower {
         self.show(None);
     }
 
-    async fn end(&mut self, member: &str, why: &str) {
+    async fn end(&mut self, member: &str, ending: Ending, why: &str) {
         if let Some(connection) = self.links.remove(member) {
             connection.task.abort();
         }
-        self.places.ended(clock::now(), member, crate::elector::seed());
+        self.places.ended(clock::now(), member, ending, crate::elector::seed());
         let reason = format!("{member}: {why}");
         if self.merged.is_attached(member) {
             info!("detached from {reason}");
@@ -216,7 +237,7 @@ impl Follower {
         let mut shown = self.shown.lock();
         let is_known = shown.to.is_empty() && shown.trouble.is_some();
         if let Some(why) = trouble.as_ref().filter(|_| to.is_empty() && !is_known) {
-            warn!(message_id = journal::DETACHED, "attached to no member of the cluster: {why}");
+            warn!(message_id = journal::DETACHED, "{DETACHED}: {why}");
         }
         *shown = Attachments { to, trouble };
         drop(shown);
@@ -257,7 +278,12 @@ fn trouble(picture: &Picture) -> Option<String> {
     let health = picture.health();
     let worst = health.alarms.iter().max_by_key(|alarm| alarm.is_unsafe);
     let text = worst.map(|alarm| alarm.text.clone());
+    let of_check = || {
+        let status = picture.status();
+        let checks = &status.member(&status.node)?.checks;
+        checks.iter().find(|check| check.state == CheckState::Failing).map(of_it)
+    };
     let of_certificate = || ends(picture.status()).into_iter().next().map(|end| end.text);
-    let text = text.or_else(of_certificate)?;
+    let text = text.or_else(of_check).or_else(of_certificate)?;
     Some(text.chars().take(LONGEST_TROUBLE).collect())
 }

@@ -21,6 +21,9 @@ const AFTER_LOSS: Span = Span::from_secs(10);
 /// The pause after the first attempt that failed. It doubles with each further one.
 const AFTER_FAILURE: Span = Span::from_secs(1);
 const MOST_DOUBLINGS: u32 = 4;
+/// An observer without any connection tries a member that it cannot reach this often. That costs the member
+/// nothing, unlike a handshake that ends with a refusal.
+const WHILE_ALONE: Span = Span::from_secs(2);
 /// After this time, and up to as long again, an observer looks whether a member is back that it prefers.
 const RETURN: Span = Span::from_secs(60);
 
@@ -43,6 +46,15 @@ pub struct Places {
 struct Rest {
     until: Moment,
     failures: u32,
+    ending: Ending,
+}
+
+/// How a connection or an attempt has ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Ending {
+    /// No program has accepted the connection.
+    Unreachable,
+    Other,
 }
 
 impl Places {
@@ -51,9 +63,19 @@ impl Places {
         Self { me: me.to_owned(), order: Vec::new(), links, rests, next: now, back: now }
     }
 
-    pub fn set_voters<'v>(&mut self, voters: impl IntoIterator<Item = &'v str>) {
-        self.order = order(&self.me, voters).into_iter().map(str::to_owned).collect();
+    /// Sets the members to use. The `spare` ones come after all `voters`. Returns the connections to other
+    /// servers, which the caller has to end: such a server may not hear of the next boss.
+    pub fn set_voters<'v>(
+        &mut self,
+        voters: impl IntoIterator<Item = &'v str>,
+        spare: impl IntoIterator<Item = &'v str>,
+    ) -> Vec<String> {
+        let mut all = order(&self.me, voters);
+        let spare: Vec<_> = spare.into_iter().filter(|name| !all.contains(name)).collect();
+        all.extend(order(&self.me, spare));
+        self.order = all.into_iter().map(str::to_owned).collect();
         self.rests.retain(|voter, _| self.order.contains(voter));
+        self.links.keys().filter(|linked| !self.order.contains(linked)).cloned().collect()
     }
 
     /// Returns the member to connect to now, if there is one.
@@ -79,14 +101,17 @@ impl Places {
         Some(voter)
     }
 
-    /// Returns the first of the best members that has no connection and does not rest.
+    /// Returns the first of the best members that has no connection and does not rest. An observer that
+    /// is alone takes them in turn, because the first ones may be silent for ever.
     fn free(&self, now: Moment, best: usize) -> Option<String> {
         let rests = |voter: &String| {
             self.rests.get(voter).is_some_and(|rest| !rest.until.over_when_either(now))
         };
-        let mut free =
-            self.order.iter().take(best).filter(|voter| !self.links.contains_key(*voter));
-        free.find(|voter| !rests(voter)).cloned()
+        let free = self.order.iter().take(best).filter(|voter| !self.links.contains_key(*voter));
+        let free_since = |voter: &&String| {
+            self.rests.get(*voter).filter(|_| self.is_alone()).map(|rest| rest.until.boot)
+        };
+        free.filter(|voter| !rests(voter)).min_by_key(free_since).cloned()
     }
 
     /// Handles that a member has accepted this observer. Returns another one whose connection is not
@@ -98,17 +123,13 @@ impl Places {
         if self.links.len() <= WANTED {
             return None;
         }
-        // A member that was removed comes last.
-        let place = |voter: &String| {
-            self.order.iter().position(|other| other == voter).unwrap_or(usize::MAX)
-        };
-        let worst = self.links.keys().max_by_key(|voter| place(voter)).cloned()?;
+        let worst = self.order.iter().rfind(|voter| self.links.contains_key(*voter)).cloned()?;
         self.links.remove(&worst);
         Some(worst)
     }
 
     /// Handles the end of a connection, or a failed attempt.
-    pub fn ended(&mut self, now: Moment, voter: &str, random: u64) {
+    pub fn ended(&mut self, now: Moment, voter: &str, ending: Ending, random: u64) {
         let Some(has_worked) = self.links.remove(voter) else { return };
         let failures = self.rests.get(voter).map_or(0, |rest| rest.failures);
         let (pause, failures) = if has_worked {
@@ -117,7 +138,7 @@ impl Places {
             (AFTER_FAILURE.times(1 << failures.min(MOST_DOUBLINGS)), failures.saturating_add(1))
         };
         let until = now.plus(pause).plus(within(pause, random));
-        self.rests.insert(voter.to_owned(), Rest { until, failures });
+        self.rests.insert(voter.to_owned(), Rest { until, failures, ending });
         let patience = if self.is_alone() { HURRY } else { LEISURE };
         let next = now.plus(within(patience, random));
         // A failed attempt is followed by another member, and not by a longer pause.
@@ -127,11 +148,15 @@ impl Places {
         }
     }
 
-    /// Without any connection, each member that has answered before is worth another attempt soon.
+    /// Without any connection, a member is worth another attempt soon, unless it has refused several.
     fn end_rests(&mut self, now: Moment, next: Moment) {
         let all_rest = self.free(now, self.order.len()).is_none();
-        for rest in self.rests.values_mut().filter(|rest| all_rest && rest.failures <= 1) {
-            rest.until = rest.until.earliest(next.plus(AFTER_FAILURE));
+        for rest in self.rests.values_mut() {
+            if all_rest && rest.failures <= 1 {
+                rest.until = rest.until.earliest(next.plus(AFTER_FAILURE));
+            } else if rest.ending == Ending::Unreachable {
+                rest.until = rest.until.earliest(next.plus(WHILE_ALONE));
+            }
         }
     }
 
@@ -162,7 +187,7 @@ mod tests {
     /// Returns an observer that is attached to two of three voters, and these in its order.
     fn attached() -> (Places, Vec<String>) {
         let mut places = Places::new("web-7", at(0));
-        places.set_voters(["alpha", "beta", "gamma"]);
+        places.set_voters(["alpha", "beta", "gamma"], []);
         let order = places.order.clone();
         assert_eq!(places.due(at(0), 7), Some(order[0].clone()));
         assert_eq!(places.due(at(0), 7), None, "the second one waits");
@@ -177,7 +202,7 @@ mod tests {
     #[test]
     fn a_lost_member_is_replaced_by_the_next_one_without_hurry_and_used_again_later() {
         let (mut places, order) = attached();
-        places.ended(at(6_000), &order[0], 4_000_000_000);
+        places.ended(at(6_000), &order[0], Ending::Other, 4_000_000_000);
         assert!(!places.is_alone());
         assert_eq!(places.due(at(9_900), 0), None);
         assert_eq!(places.due(at(10_000), 0), Some(order[2].clone()));
@@ -193,11 +218,11 @@ mod tests {
     #[test]
     fn an_observer_without_a_connection_hurries_and_tries_each_member() {
         let (mut places, order) = attached();
-        places.ended(at(6_000), &order[0], 0);
-        places.ended(at(6_000), &order[1], 0);
+        places.ended(at(6_000), &order[0], Ending::Other, 0);
+        places.ended(at(6_000), &order[1], Ending::Other, 0);
         assert!(places.is_alone());
         assert_eq!(places.due(at(6_250), 0), Some(order[2].clone()));
-        places.ended(at(6_300), &order[2], 0);
+        places.ended(at(6_300), &order[2], Ending::Other, 0);
         // All rest now. Those that have worked are tried first.
         let next = (6_300..10_000).step_by(10).find_map(|ms| places.due(at(ms), 0));
         assert_eq!(next.as_ref(), Some(&order[0]));
@@ -209,7 +234,7 @@ mod tests {
             .map(|number| {
                 let (mut places, order) = attached();
                 // Even steps stand for random numbers.
-                places.ended(at(6_000), &order[0], number * 5_000_000);
+                places.ended(at(6_000), &order[0], Ending::Other, number * 5_000_000);
                 (6_000..).step_by(10).find(|ms| places.due(at(*ms), 0).is_some()).expect("soon")
             })
             .collect();
@@ -220,14 +245,57 @@ mod tests {
     }
 
     #[test]
+    fn a_server_that_is_no_voter_any_more_is_replaced() {
+        let (mut places, order) = attached();
+        let mut gone = places.set_voters([order[2].as_str(), "delta"], []);
+        gone.sort_by_key(|name| *name != order[0]);
+        assert_eq!(gone, order[..2]);
+        for name in &gone {
+            places.ended(at(6_000), name, Ending::Other, 0);
+        }
+        assert_eq!(places.due(at(6_000), 0).as_ref(), Some(&places.order[0]));
+    }
+
+    /// Returns the longest time between two attempts at the last member, while each attempt takes `ms`.
+    fn longest_pause(mut places: Places, takes_ms: u64) -> u64 {
+        let (mut running, mut last, mut longest) = (Vec::new(), 0, 0);
+        for ms in (0..600_000).step_by(50) {
+            let random = ms * 7_919_000_003;
+            if let Some(voter) = places.due(at(ms), random) {
+                last = if places.order.last() == Some(&voter) { ms } else { last };
+                running.push((ms + takes_ms, voter));
+            }
+            for (_, voter) in running.extract_if(.., |(end, _)| *end <= ms) {
+                places.ended(at(ms), &voter, Ending::Unreachable, random);
+            }
+            longest = longest.max(ms - last);
+        }
+        longest
+    }
+
+    #[test]
+    fn during_a_long_outage_each_member_is_tried_every_few_seconds() {
+        let places = |spare: &[&str]| {
+            let mut places = Places::new("web-7", at(0));
+            places.set_voters(["alpha", "beta", "gamma"], spare.iter().copied());
+            places
+        };
+        let refused = longest_pause(places(&[]), 0);
+        assert!(refused <= 3_000, "{refused} ms");
+        assert_eq!(places(&["beta", "delta"]).order[3..], ["delta"]);
+        let silent = longest_pause(places(&["delta"]), 4_000);
+        assert!(silent <= 17_000, "the silent ones keep the spare one waiting for {silent} ms");
+    }
+
+    #[test]
     fn a_member_that_refuses_is_tried_less_and_less_often() {
         let mut places = Places::new("web-7", at(0));
-        places.set_voters(["alpha"]);
+        places.set_voters(["alpha"], []);
         let mut attempts = 0;
         for ms in (0..600_000).step_by(100) {
             if places.due(at(ms), 0).is_some() {
                 attempts += 1;
-                places.ended(at(ms), "alpha", 0);
+                places.ended(at(ms), "alpha", Ending::Other, 0);
             }
         }
         assert!((30..=50).contains(&attempts), "{attempts} in ten minutes");

@@ -25,7 +25,7 @@ async fn a_new_authority_is_noticed_although_no_other_observer_connects() {
         attached: Arc::default(),
         bulletins: watch::Sender::new(Arc::new(Editor::default().last())),
         ids: Mutex::new(Arc::clone(&ids)),
-        removed: watch::Sender::new(Vec::new()),
+        removed: watch::Sender::new(Removed::default()),
     });
     tokio::spawn(accept(listener.expect("the loopback is up"), Arc::clone(&office)));
     files.send_replace(Authority::new().issue("web", "beta"));

@@ -18,10 +18,10 @@ impl Background {
     /// Adds up the observers of this member and those that the other members report. An observer does not
     /// know the others.
     pub(super) fn attached_observers(&self, members: &Members) -> model::Observers {
-        let Observers::Accepts(attached) = &self.observers else {
-            return model::Observers::default();
+        let mut lists = match &self.observers {
+            Observers::Accepts(attached) => vec![(self.me().to_string(), attached.told().list)],
+            Observers::None | Observers::Follows(_) => Vec::new(),
         };
-        let mut lists = vec![(self.me().to_string(), attached.told().list)];
         for (name, _) in members.iter() {
             let bytes = self.healths.of(name).and_then(|health| health.observers.as_ref());
             let list = bytes.and_then(|bytes| ObserverList::of_bytes(bytes).ok());

@@ -271,7 +271,11 @@ fn is_moving(snapshot: &Snapshot, without: Option<Span>) -> bool {
     let has_let_go = match &state.claim {
         // A voter knows no leader between its vote and the first heartbeat.
         Claim::None => true,
-        Claim::Held(held) => snapshot.leader.as_ref() == Some(&held.node),
+        // An observer keeps the name of a leader that is silent.
+        Claim::Held(held) => {
+            let is_heard = held.node == snapshot.me || snapshot.promise_left > Span::ZERO;
+            snapshot.leader.as_ref() == Some(&held.node) && is_heard
+        }
         Claim::Unknown => false,
     };
     let is_young = without.is_some_and(|without| without < MOVES);
