@@ -11,7 +11,7 @@ use crate::args::Checking;
 use crate::config::{Clashes, HooksConfig};
 use crate::executor::followers::outlived;
 use crate::executor::network;
-use crate::executor::tls_files;
+use crate::executor::{store_files, tls_files};
 use crate::hooks::report::{HooksReport, report};
 use crate::state::own_address::with_own_address;
 use crate::state::settings_copy::{self, SettingsCopy};
@@ -71,6 +71,7 @@ pub fn run(path: &Path, how: &Checking) -> u8 {
     wrong.extend(own_addresses::taken(&config));
     if !how.elsewhere {
         wrong.extend(network::check(&config));
+        wrong.extend(store_files::check(&config).err());
     }
     if let Some(processes) = processes.filter(|_| config.may_be_boss()) {
         let fence = config.cluster.state.timing.fence;

@@ -81,13 +81,7 @@ impl CheckedStore {
         let place = Place::parse(address).map_err(|why| format!("--address: {why}"))?;
         let files = store_files::read(&config)?;
         let settings = config.store.as_ref();
-        // A program reads its own credentials.
-        let credentials = files.credentials.as_deref().filter(|_| place.program().is_none());
-        let credentials = credentials.map(|text| Credentials::parse(text, place.kind()));
-        let credentials = credentials.transpose().map_err(|why| {
-            let file = settings.and_then(|settings| settings.credentials.as_ref());
-            file.map_or_else(|| why.clone(), |file| format!("{}: {why}", file.display()))
-        })?;
+        let credentials = store_files::credentials(&config, &files, &place)?;
         Ok(Self {
             address: address.to_owned(),
             place,
@@ -139,13 +133,15 @@ impl CheckedStore {
         let profile = self.timing.profile.name();
         match correction(&self.timing, longest) {
             None => line("timing", &format!("profile {profile} suits it")),
-            Some(setting) => line(
-                "timing",
-                &format!(
-                    "too short (profile {profile}): if the other server is lost, the boss may have to \
-                     stop for a moment. Set {setting} in [timing]"
-                ),
-            ),
+            Some(setting) => {
+                let effect = if typical > self.timing.store_patience() {
+                    "bossd does not wait for these answers, so the store has no vote"
+                } else {
+                    "if the other server is lost, the boss may have to stop for a moment"
+                };
+                let remedy = format!("Set {setting} in [timing]");
+                line("timing", &format!("too short (profile {profile}): {effect}. {remedy}"));
+            }
         }
         text
     }
@@ -217,9 +213,12 @@ fn span(time: Duration) -> Span {
 
 /// Returns the setting that the store needs, if the lease could end before it has answered. When the
 /// other server is lost, the boss notices it after two heartbeats, and then writes the record
-/// (PROTOCOL.md N7).
+/// (PROTOCOL.md N7). It also gives up a request after a while (N1).
 fn correction(timing: &Timing, longest: Span) -> Option<String> {
-    let suits = |timing: &Timing| longest.plus(timing.heartbeat.times(2)) <= timing.lease;
+    let suits = |timing: &Timing| {
+        longest.plus(timing.heartbeat.times(2)) <= timing.lease
+            && longest <= timing.store_patience()
+    };
     if suits(timing) {
         return None;
     }
@@ -238,7 +237,8 @@ mod tests {
         let needs = |profile, ms| correction(&Timing::of(profile), Span::from_millis(ms));
         assert_eq!(needs(Profile::Lan, 240), None);
         assert_eq!(needs(Profile::Lan, 241).as_deref(), Some("profile = \"pair\""));
-        assert_eq!(needs(Profile::Pair, 1_200), None);
+        assert_eq!(needs(Profile::Pair, 1_000), None);
+        assert_eq!(needs(Profile::Pair, 1_100).as_deref(), Some("lease = \"3s\""));
         assert_eq!(needs(Profile::Pair, 1_400).as_deref(), Some("lease = \"3s\""));
         assert_eq!(needs(Profile::Lan, 1_400).as_deref(), Some("lease = \"3s\""));
     }

@@ -30,7 +30,7 @@ impl Snapshot {
         if peer.connected && is_store {
             return Some(format!(
                 "the record in {node} can be read: a server with the old list could become boss by \
-                 it. Delete it first"
+                 it. Delete it first, and wait five seconds"
             ));
         }
         if peer.connected {

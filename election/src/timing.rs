@@ -139,6 +139,12 @@ impl Timing {
         self.promise().times(4).max(Span::from_secs(10)).min(LONGEST_PROMISE)
     }
 
+    /// N1: how long the answer of a store is waited for. Then the record is read to learn what became of the
+    /// request. A slow store needs a long lease, which then leaves time for one more request.
+    pub fn store_patience(&self) -> Span {
+        self.lease.part(2).clamp(Span::from_secs(1), Span::from_secs(5))
+    }
+
     /// Returns how long to wait by one clock until `span` has passed by another clock, if both are
     /// as wrong as rho permits.
     pub fn outlasting(&self, span: Span) -> Span {

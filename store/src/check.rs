@@ -60,7 +60,10 @@ pub enum Unfit {
          and try again"
     )]
     Disturbed,
-    /// Nothing is known about the store.
+    /// The first request has failed.
+    #[error("the store could not be checked: {0}")]
+    Unreachable(String),
+    /// A later one has failed. Nothing is known about the store.
     #[error("the store could not be checked: {0}")]
     NoAnswer(String),
 }
@@ -73,7 +76,7 @@ impl Unfit {
             | Self::SeveralWinners(_)
             | Self::Forgets
             | Self::RenamesTags => true,
-            Self::Disturbed | Self::NoAnswer(_) => false,
+            Self::Disturbed | Self::Unreachable(_) | Self::NoAnswer(_) => false,
         }
     }
 }
@@ -99,10 +102,17 @@ struct Check<S> {
 impl<S: Store + 'static> Check<S> {
     /// Returns the tag of the object, which is created if it is missing.
     async fn begin(&mut self) -> Result<String, Unfit> {
-        match self.store.read().await.map_err(no_answer)? {
-            Some(object) => Ok(object.tag),
-            None => self.write(None).await.map(|object| object.tag),
+        let found = self.store.read().await.map_err(|why| Unfit::Unreachable(why.to_string()))?;
+        let created = match found {
+            Some(object) => return Ok(object.tag),
+            None => self.write(None).await,
+        };
+        if created == Err(Unfit::Disturbed) && self.read().await?.is_none() {
+            let why = "it says that the object is missing, but also that it exists. If it is a program, \
+                       that must not exit with 1 after an error";
+            return Err(Unfit::NoAnswer(why.to_owned()));
         }
+        created.map(|object| object.tag)
     }
 
     /// Writes several times, each time with the tag of the write before, and reads each text again.

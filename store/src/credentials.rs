@@ -87,6 +87,8 @@ struct Values(BTreeMap<&'static str, String>);
 impl Values {
     fn parse(text: &str, names: &'static [&'static str]) -> Result<Self, String> {
         let mut values = BTreeMap::new();
+        // Some editors begin a file with a byte order mark.
+        let text = text.strip_prefix('\u{feff}').unwrap_or(text);
         for (number, line) in (1..).zip(text.lines()) {
             let line = line.trim();
             if line.is_empty() || line.starts_with(['#', ';']) || line == "[default]" {

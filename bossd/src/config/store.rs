@@ -39,8 +39,17 @@ pub fn store_of(config: &Config) -> Option<&str> {
 /// have the name of a kind of store too, but then only a port follows.
 pub(super) fn parse_store(text: &str) -> Result<Option<Address>, Mistake> {
     let Some((kind, place)) = text.split_once(':') else { return Ok(None) };
-    if !KINDS.contains(&kind) || place.bytes().all(|byte| byte.is_ascii_digit()) {
+    let is_known = KINDS.contains(&kind);
+    // No address of a server has a slash.
+    if !is_known && !place.contains('/') || place.bytes().all(|byte| byte.is_ascii_digit()) {
         return Ok(None);
+    }
+    if !is_known {
+        let help = format!(
+            "a server is HOST:PORT, and a store begins with one of {}: see boss-witness(7)",
+            KINDS.map(|kind| format!("{kind}:")).join(" ")
+        );
+        return Err(Mistake::new("this is the address of neither a server nor a store", help));
     }
     // The text is not repeated: it may have a password in it by mistake.
     let wrong = |why: &str| {

@@ -6,6 +6,8 @@ use std::io::{self, ErrorKind};
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
+use store::{Credentials, Place};
+
 use super::tls_files::read_file;
 use crate::config::{self, Attach, Config, StoreConfig};
 use crate::ipc::store::StoreFiles;
@@ -14,7 +16,44 @@ use crate::tls::TlsError;
 /// Reads what the elector needs for a store. An observer that is not a member needs nothing: it may have
 /// the same configuration as the members, but not their credentials.
 pub(super) fn for_elector(config: &Config) -> Result<StoreFiles, String> {
-    if config.node.attach == Attach::Follows { Ok(StoreFiles::default()) } else { read(config) }
+    if config.node.attach == Attach::Follows {
+        return Ok(StoreFiles::default());
+    }
+    let files = read(config)?;
+    if let Some(place) = place_in(config) {
+        credentials(config, &files, &place)?;
+    }
+    Ok(files)
+}
+
+/// Returns what would keep this server from using the store, as far as its own files tell.
+pub fn check(config: &Config) -> Result<(), String> {
+    for_elector(config)?;
+    let place = place_in(config).filter(|_| config.node.attach != Attach::Follows);
+    let Some(path) = place.and_then(|place| place.program()?.first().cloned()) else {
+        return Ok(());
+    };
+    let remedy = "install it, or correct the address in cluster.toml";
+    fs::metadata(&path)
+        .map(drop)
+        .map_err(|error| format!("{path}, the program of the store: {error}; {remedy}"))
+}
+
+fn place_in(config: &Config) -> Option<Place> {
+    Place::parse(config::store_of(config)?).ok()
+}
+
+/// Parses the credentials for the store at `place`. A program reads its own.
+pub fn credentials(
+    config: &Config,
+    files: &StoreFiles,
+    place: &Place,
+) -> Result<Option<Credentials>, String> {
+    let text = files.credentials.as_deref().filter(|_| place.program().is_none());
+    text.map(|text| Credentials::parse(text, place.kind())).transpose().map_err(|why| {
+        let file = config.store.as_ref().and_then(|section| section.credentials.as_ref());
+        file.map_or_else(|| why.clone(), |file| format!("{}: {why}", file.display()))
+    })
 }
 
 /// Reads what this configuration needs for a store, or returns what is wrong, with the remedy.
@@ -56,7 +95,8 @@ fn read_secret(path: &Path) -> Result<String, String> {
         return Err(TlsError::OpenKey { path: path.to_owned() }.to_string());
     }
     // The error of the conversion would contain the text.
-    String::from_utf8(bytes).map_err(|_| format!("{}: it is not a text file", path.display()))
+    let not_text = |_| format!("{}: it is not a text file in UTF-8", path.display());
+    String::from_utf8(bytes).map_err(not_text)
 }
 
 /// Returns the first list of authorities that exists.
@@ -129,6 +169,32 @@ mod tests {
         let files = |host: &str| for_elector(&config::parse(&sources, host).expect("valid"));
         assert!(files("alpha").is_err_and(|why| why.contains("/nowhere/store.key")));
         assert_eq!(files("web-7"), Ok(StoreFiles::default()));
+    }
+
+    #[test]
+    fn credentials_that_cannot_be_parsed_and_a_missing_program_are_found_without_the_store() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let key = directory.path().join("store.key");
+        fs::write(&key, "usr = boss\n").expect("ours");
+        fs::set_permissions(&key, fs::Permissions::from_mode(0o600)).expect("ours");
+        let config = |address: &str, more: &str| {
+            let text = format!(
+                "[cluster]\nname = \"web\"\n\
+                 [[member]]\nname = \"alpha\"\naddress = \"127.0.0.1:26770\"\n\
+                 [[member]]\nname = \"beta\"\naddress = \"127.0.0.1:26771\"\n\
+                 [[member]]\nname = \"tie\"\nkind = \"witness\"\naddress = \"{address}\"\n{more}"
+            );
+            let cluster = Source { path: "cluster.toml".into(), text };
+            let directory = directory.path().into();
+            let sources = Sources { cluster, node: None, directory, own_address: None };
+            config::parse(&sources, "alpha").expect("valid")
+        };
+        let etcd = config("etcd:http://127.0.0.1:9/web", "[store]\ncredentials = \"store.key\"");
+        let why = for_elector(&etcd).expect_err("a reload refuses it");
+        assert!(why.contains("store.key: line 1: "), "{why}");
+        let why = check(&config("run:/nowhere/store web", "")).expect_err("it is missing");
+        assert!(why.starts_with("/nowhere/store, the program of the store: "), "{why}");
+        assert_eq!(check(&config("run:/bin/sh web", "")), Ok(()));
     }
 
     #[test]

@@ -20,9 +20,10 @@ const LATE: Span = Span::from_millis(10);
 const BEFORE_CAMPAIGN: Span = Span::from_millis(300);
 /// N7: how often a record is read that no leader needs.
 const RARELY: Span = Span::from_secs(300);
-/// N7: how often it is read while it does not have the life that is bound. A follower learns so that the
-/// leader has begun one.
+/// N7: how often it is read while it does not have the life that is bound.
 const UNTIL_BOUND: Span = Span::from_secs(30);
+/// N10: how often it is read after it has lost a write. A follower learns so that the leader has written it.
+const WHILE_BROKEN: Span = Span::from_secs(5);
 /// How often its leader writes it then. The write shows that the store still lets it, brings the newest
 /// state, and renews the signature.
 const HOURLY: Span = Span::from_secs(3600);
@@ -54,30 +55,36 @@ impl Proxy {
             self.look_at = None;
             return;
         }
+        let bound = node.hard.state.members.find(&self.store).and_then(|member| member.incarnation);
+        if std::mem::replace(&mut self.bound, bound) != bound && self.is_another_life() {
+            // The leader has begun that life since the last read.
+            self.read_at = None;
+        }
         let (timing, left) = (&node.hard.state.timing, node.promise.left(now));
         let is_silent = left.plus(timing.heartbeat.times(2)).plus(LATE) < timing.promise();
         let is_soon = left > Span::ZERO && left <= BEFORE_CAMPAIGN;
         let often = match (is_silent, is_soon) {
             (true, true) => BEFORE_CAMPAIGN,
             (true, false) => timing.record_promise().part(5),
-            (false, _) if self.is_another_life(node) => UNTIL_BOUND,
+            (false, _) if self.is_stale => Span::ZERO,
+            (false, _) if self.broken.is_some() => WHILE_BROKEN,
+            (false, _) if self.is_another_life() => UNTIL_BOUND,
             (false, _) => RARELY,
         };
         let again = node.promise.until.minus(BEFORE_CAMPAIGN);
         self.look_at = (is_silent && left > BEFORE_CAMPAIGN).then_some(again);
         if !self.was_read_within(often, now) && self.may_ask(now, is_silent) {
-            self.read(now);
+            self.read(now, node);
         }
     }
 
     /// Returns whether the record that was read is not the one that is bound.
-    fn is_another_life(&self, node: &Node) -> bool {
-        let bound = node.hard.state.members.find(&self.store).and_then(|member| member.incarnation);
+    fn is_another_life(&self) -> bool {
         let found = match &self.found {
             Found::Record(known) => Some(known.record.incarnation),
             Found::Unknown | Found::Missing | Found::Strange(_) => None,
         };
-        bound.is_some() && bound != found
+        self.bound.is_some() && self.bound != found
     }
 
     fn lead(&mut self, now: Moment, node: &Node, leader: &Leader) {
@@ -97,7 +104,7 @@ impl Proxy {
         let is_unread = self.is_stale || matches!(self.found, Found::Unknown);
         let is_old = !is_covered && !self.was_read_within(RARELY, now);
         if is_unread || is_old {
-            return self.read(now);
+            return self.read(now, node);
         }
         // From here on, the record is the one that was read.
         // A member that is to get a vote needs a life first.
@@ -119,7 +126,9 @@ impl Proxy {
             let knows_itself = record.state.knows(&self.store, life)
                 || !node.durable.state.knows(&self.store, life);
             let is_old = since.plus(HOURLY).over_when_both(now) || self.outdated_at.is_some();
-            if is_covered || record.promise.is_some() || !knows_itself || is_old {
+            // N10: the other server may have seen it lose a write, and waits for a higher term.
+            let is_behind = record.term < leader.term;
+            if is_covered || record.promise.is_some() || !knows_itself || is_old || is_behind {
                 let next = Record { promise: None, ..led(node, leader.term, record) };
                 self.write(now, node, Purpose::Release, next);
             }
@@ -171,7 +180,7 @@ impl Proxy {
         }
         if !self.was_read_within(SETTLE, now) {
             // An earlier leader may have begun one since.
-            self.read(now);
+            self.read(now, node);
             return true;
         }
         let high = u128::from(self.draw()) << 64;

@@ -14,8 +14,8 @@ use crate::ready::Effect;
 use super::votes::{AskedPreVote, AskedVote, OTHERS_FIRST};
 use super::{Record, RecordPromise, StoreOrder, StoreRequest, StoreView, Tag};
 
-/// After this time a request is given up, and the record is read to learn what became of it.
-const PATIENCE: Span = Span::from_secs(1);
+/// The proxy advances at least this often.
+const LONGEST_REST: Span = Span::from_secs(1);
 /// The pause after a failed request. It doubles with each further one.
 const AFTER_FAILURE: Span = Span::from_millis(50);
 /// How many writes without a known result are remembered.
@@ -43,7 +43,10 @@ pub struct Proxy {
     pub(super) found: Found,
     /// The record may have changed: it has to be read before the next write.
     pub(super) is_stale: bool,
+    /// `None` if the last read does not count any more.
     pub(super) read_at: Option<Moment>,
+    /// N7: the life of the record that was bound when a follower last looked.
+    pub(super) bound: Option<Incarnation>,
     pub(super) outstanding: Option<Outstanding>,
     request: Option<StoreRequest>,
     /// Writes whose promise counts if a read shows that they have landed.
@@ -116,6 +119,8 @@ pub(super) struct Known {
 pub(super) struct Outstanding {
     pub id: u64,
     pub sent: Moment,
+    /// It is given up after this time.
+    pub patience: Span,
     pub write: Option<(Purpose, Record)>,
 }
 
@@ -162,6 +167,7 @@ impl Proxy {
             found: Found::Unknown,
             is_stale: true,
             read_at: None,
+            bound: None,
             outstanding: None,
             request: None,
             written: VecDeque::new(),
@@ -192,10 +198,13 @@ impl Proxy {
         &self.store
     }
 
-    /// N7: has the record written once more when this server leads, because it may have another
-    /// certificate now. The old signature ends with the old authority, and the vote of the record too.
-    pub fn sign_again(&mut self, now: Moment) {
-        self.outdated_at = Some(now);
+    /// N7: has the record read at once, because this server may have other credentials now. It is also
+    /// written when this server leads, because it may have another certificate. The old signature ends
+    /// with the old authority, and the vote of the record too.
+    pub fn handle_reload(&mut self, now: Moment) {
+        (self.outdated_at, self.read_at) = (Some(now), None);
+        // The pause after a failure is over.
+        self.failures.last = Moment::default();
     }
 
     /// Takes the node's messages to the store out of its effects.
@@ -228,10 +237,11 @@ impl Proxy {
 
     /// Does what has become due. Returns whether the node has got an input.
     pub fn advance(&mut self, now: Moment, node: &mut Node) -> bool {
-        let is_late = |it: &mut Outstanding| it.sent.plus(PATIENCE).over_when_both(now);
+        let is_late = |it: &mut Outstanding| it.sent.plus(it.patience).over_when_both(now);
         if let Some(late) = self.outstanding.take_if(is_late) {
             // It may still be carried out.
-            self.has_failed(now, late.write.is_some(), format!("no answer within {PATIENCE}"));
+            let why = format!("no answer within {}", late.patience);
+            self.has_failed(now, late.write.is_some(), why);
         }
         self.judge(now, node);
         let told = self.tell(now, node);
@@ -294,8 +304,8 @@ impl Proxy {
         self.read_at.is_some_and(|at| !at.plus(span).over_when_either(now))
     }
 
-    pub(super) fn read(&mut self, now: Moment) {
-        self.ask(now, StoreOrder::Read, None);
+    pub(super) fn read(&mut self, now: Moment, node: &Node) {
+        self.ask(now, node, StoreOrder::Read, None);
     }
 
     /// N1: replaces the record that was read. `next` differs from it in what the rule changes.
@@ -325,12 +335,19 @@ impl Proxy {
             self.written.pop_front();
         }
         let order = StoreOrder::Swap { expected, record: Box::new(record.clone()) };
-        self.ask(now, order, Some((purpose, record)));
+        self.ask(now, node, order, Some((purpose, record)));
     }
 
-    fn ask(&mut self, now: Moment, order: StoreOrder, write: Option<(Purpose, Record)>) {
+    fn ask(
+        &mut self,
+        now: Moment,
+        node: &Node,
+        order: StoreOrder,
+        write: Option<(Purpose, Record)>,
+    ) {
         self.last_id += 1;
-        self.outstanding = Some(Outstanding { id: self.last_id, sent: now, write });
+        let patience = node.hard.state.timing.store_patience();
+        self.outstanding = Some(Outstanding { id: self.last_id, sent: now, patience, write });
         self.request = Some(StoreRequest { id: self.last_id, order });
     }
 
@@ -346,7 +363,7 @@ impl Proxy {
     /// Returns how long the proxy can wait for the next [`Proxy::advance`].
     pub fn wake(&self, now: Moment) -> Span {
         let next = if let Some(request) = &self.outstanding {
-            Some(request.sent.plus(PATIENCE))
+            Some(request.sent.plus(request.patience))
         } else {
             let free = self.free_at(true);
             let vote = self.vote.as_ref().map(|it| it.at.plus(OTHERS_FIRST));
@@ -354,7 +371,7 @@ impl Proxy {
             let next = [vote, pre_vote, self.look_at].into_iter().flatten();
             next.min_by_key(|at| at.boot).map(|at| at.latest(free))
         };
-        next.map_or(PATIENCE, |at| at.left_until_both(now).min(PATIENCE))
+        next.map_or(LONGEST_REST, |at| at.left_until_both(now).min(LONGEST_REST))
     }
 
     pub fn view(&self, now: Moment) -> StoreView {

@@ -199,7 +199,7 @@ fn only_a_write_that_left_after_a_new_certificate_renews_the_signature() {
     alpha.way = Way::LosesAnswers;
     alpha.pass_until_written();
     let sent = alpha.now;
-    alpha.proxy.sign_again(sent.plus(Span::from_nanos(1)));
+    alpha.proxy.handle_reload(sent.plus(Span::from_nanos(1)));
     alpha.way = Way::Open;
     alpha.pass_until(|it| it.proxy.cover.is_some_and(|cover| cover.sent == sent));
     assert!(alpha.proxy.outdated_at.is_some());
@@ -216,7 +216,7 @@ fn no_earlier_write_counts_after_the_release_has_left() {
     let next = Record { promise: None, ..store.record.clone() };
     proxy.write(*now, node, Purpose::Release, next);
     // The release is late, and a read still shows the promise.
-    proxy.read(*now);
+    proxy.read(*now, node);
     let read = proxy.request().expect("the read");
     let answer = store.answer(read.order);
     proxy.handle_answer(*now, node, read.id, answer);
@@ -301,7 +301,7 @@ fn two_proxies_of_one_seed_share_no_ids() {
         // The members have changed since.
         alpha.node.outbox.changed();
         let mut proxy = Proxy::new(&alpha.node, &NodeId::new("tie"), 1);
-        proxy.read(alpha.now);
+        proxy.read(alpha.now, &alpha.node);
         proxy.request().expect("the read").id
     };
     assert_ne!(id(), id());

@@ -39,7 +39,7 @@ impl Proxy {
             return;
         }
         if self.is_stale || !self.was_read_within(RECENT, now) {
-            return self.read(now);
+            return self.read(now, node);
         }
         let (attempt, proposed, version) = (asked.attempt, asked.proposed, asked.version);
         self.pre_vote = None;
@@ -76,7 +76,7 @@ impl Proxy {
             return;
         }
         if self.is_stale || matches!(self.found, Found::Unknown) {
-            return self.read(now);
+            return self.read(now, node);
         }
         let (term, version) = (asked.term, asked.version);
         let Some(known) = self.voter(node) else {

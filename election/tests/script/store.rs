@@ -3,6 +3,8 @@
 //! the time of a request, `store restore=2` loses the last writes, `store delete` removes the record, and
 //! with `store hashes` equal contents have equal tags. `expect store promise=alpha writes<=3` looks at the
 //! promise in the record and at the writes since the last `mark`. `run until store written` waits for one.
+//! `store reload HOST` is a reload of that host. `expect store usable=alpha unusable=beta` says which hosts
+//! count on the vote of the record.
 
 use election::{Address, Kind, Member, MemberChange, NodeId};
 use world::SimulatedStore;
@@ -30,10 +32,16 @@ pub(super) fn added(node: NodeId) -> MemberChange {
 impl Stage {
     pub(super) fn change_store(&mut self, words: &[&str]) -> Result<(), String> {
         let host = match words {
-            ["away" | "back", name] => Some(self.host(name)?),
+            ["away" | "back" | "reload", name] => Some(self.host(name)?),
             _ => None,
         };
         let cluster = &mut self.world()?.cluster;
+        if let (["reload", _], Some(host)) = (words, host) {
+            let now = cluster.clock(host);
+            let proxy = cluster.hosts[host].elector.as_mut().and_then(|it| it.proxy.as_mut());
+            proxy.ok_or("no proxy")?.handle_reload(now);
+            return Ok(());
+        }
         let hosts = cluster.hosts.len();
         let store = cluster.store.as_mut().ok_or("no store")?;
         match words {
@@ -72,11 +80,23 @@ impl World {
                 if have > most {
                     return Err(format!("it was written {have} times"));
                 }
+            } else if let Some((want @ ("usable" | "unusable"), name)) = word.split_once('=') {
+                if self.uses_store(name)? != (want == "usable") {
+                    return Err(format!("it is not {want} for {name}"));
+                }
             } else {
                 return Err(format!("unknown property: {word}"));
             }
         }
         Ok(())
+    }
+
+    fn uses_store(&self, name: &str) -> Result<bool, String> {
+        let host = self.find(name).ok_or("no host")?;
+        let elector = self.cluster.hosts[host].elector.as_ref().ok_or("no elector")?;
+        let proxy = elector.proxy.as_ref().ok_or("no proxy")?;
+        let view = proxy.view(self.cluster.clock(host));
+        Ok(elector.node.is_connected(proxy.store()) && !view.broke_its_word)
     }
 
     /// Counts the writes from now on.

@@ -22,6 +22,8 @@ enum Fault {
     IsShared,
     /// Refuses all credentials.
     Refuses,
+    /// Like a program that always exits with 1.
+    SaysNo,
 }
 
 struct Memory {
@@ -49,7 +51,7 @@ impl Store for Memory {
         if self.fault == Fault::Races {
             yield_now().await;
         }
-        if !fits && self.fault != Fault::IgnoresCondition {
+        if self.fault == Fault::SaysNo || (!fits && self.fault != Fault::IgnoresCondition) {
             return Ok(Swap::Changed);
         }
         self.writes.set(self.writes.get() + 1);
@@ -91,7 +93,9 @@ async fn a_store_that_breaks_its_word_is_refused_with_the_reason() {
 async fn a_store_that_cannot_be_asked_is_not_judged() {
     let unfit = check_with(Fault::Refuses).await.unwrap();
     assert_eq!(unfit.to_string(), "the store could not be checked: 403");
-    assert!(!unfit.is_proven());
+    assert!(!unfit.is_proven() && matches!(unfit, Unfit::Unreachable(_)));
+    let unfit = check_with(Fault::SaysNo).await.unwrap();
+    assert!(!unfit.is_proven() && unfit.to_string().contains("must not exit with 1"), "{unfit}");
 }
 
 #[tokio::test]

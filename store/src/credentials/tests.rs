@@ -14,6 +14,15 @@ fn the_file_of_the_aws_tools_is_read() {
 }
 
 #[test]
+fn a_file_of_windows_is_read() {
+    let text = "\u{feff}user = boss\r\npassword = geheim\r\n";
+    let secret = Credentials::parse(text, Kind::Etcd).unwrap().0;
+    assert!(
+        matches!(secret, Secret::User { name, password } if name == "boss" && password == "geheim")
+    );
+}
+
+#[test]
 fn each_store_has_its_own_names() {
     let Secret::AccountKey(key) = Credentials::parse("account-key = aGk=", Kind::Azure).unwrap().0
     else {

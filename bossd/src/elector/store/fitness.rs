@@ -10,7 +10,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use ::store::Store;
-use ::store::check::{Figures, check};
+use ::store::check::{Figures, Unfit, check};
 use election::{Moment, Span};
 use serde::{Deserialize, Serialize};
 
@@ -24,6 +24,8 @@ const WEEK: u64 = 7 * 24 * 3600;
 /// The pause after a check that has found nothing out. It doubles, up to the longest.
 const FIRST_PAUSE: Span = Span::from_secs(5);
 const LONGEST_PAUSE: Span = Span::from_secs(3600);
+/// The longest one if the check has cost only one request.
+const WHILE_UNREACHABLE: Span = Span::from_secs(20);
 /// The pause after a check that the store has failed. It is longer than every promise: a later proxy
 /// knows nothing of the leases that rest on the answers of an earlier one.
 const AFTER_FAILED: Span = Span::from_secs(600);
@@ -40,17 +42,25 @@ pub(super) struct FitnessResult {
     pub(super) longest_ms: u64,
 }
 
-/// Lets the check run on an object beside the record. An error says why nothing was found out: a store
-/// that is away has not failed.
+/// Why a check has found nothing out. A store that is away has not failed.
+#[derive(Debug)]
+pub(super) enum NoVerdict {
+    /// No request has succeeded.
+    Unreachable(String),
+    /// The check may have made hundreds of requests.
+    Interrupted(String),
+}
+
+/// Lets the check run on an object beside the record.
 pub(super) async fn examine<S: Store + 'static>(
     store: Rc<S>,
     address: &str,
-) -> Result<FitnessResult, String> {
+) -> Result<FitnessResult, NoVerdict> {
     let result = check(store).await;
-    if let Err(unfit) = &result
-        && !unfit.is_proven()
-    {
-        return Err(unfit.to_string());
+    match &result {
+        Err(why @ Unfit::Unreachable(_)) => return Err(NoVerdict::Unreachable(why.to_string())),
+        Err(why) if !why.is_proven() => return Err(NoVerdict::Interrupted(why.to_string())),
+        _ => {}
     }
     let ms = |figure: fn(&Figures) -> Duration| {
         let ms = result.as_ref().map_or(0, |figures| figure(figures).as_millis());
@@ -106,7 +116,7 @@ impl Fitness {
     }
 
     /// Handles the end of a check.
-    pub(super) fn checked(&mut self, now: Moment, result: Result<FitnessResult, String>) {
+    pub(super) fn checked(&mut self, now: Moment, result: Result<FitnessResult, NoVerdict>) {
         self.is_busy = false;
         let pause = match result {
             Ok(verdict) => {
@@ -114,8 +124,14 @@ impl Fitness {
                 (self.verdict, self.trouble, self.failures) = (Some(verdict), None, 0);
                 pause
             }
-            Err(why) => {
-                let pause = FIRST_PAUSE.times(1 << self.failures.min(10)).min(LONGEST_PAUSE);
+            Err(no_verdict) => {
+                let (why, longest) = match no_verdict {
+                    NoVerdict::Unreachable(why) if !self.is_good() => (why, WHILE_UNREACHABLE),
+                    NoVerdict::Unreachable(why) | NoVerdict::Interrupted(why) => {
+                        (why, LONGEST_PAUSE)
+                    }
+                };
+                let pause = FIRST_PAUSE.times(1 << self.failures.min(10)).min(longest);
                 (self.trouble, self.failures) = (Some(why), self.failures.saturating_add(1));
                 pause
             }
@@ -167,6 +183,11 @@ impl Fitness {
         self.trouble.as_deref().filter(|_| self.verdict.is_none())
     }
 
+    /// Returns how long a write usually took in the last check.
+    pub(super) fn typical(&self) -> Option<Span> {
+        self.verdict.as_ref().map(|verdict| Span::from_millis(verdict.typical_ms))
+    }
+
     pub(super) fn checked_s(&self) -> Option<u64> {
         self.verdict.as_ref().map(|verdict| verdict.checked_s)
     }
@@ -181,6 +202,10 @@ mod tests {
     fn verdict(checked_s: u64, unfit: Option<&str>) -> FitnessResult {
         let (address, unfit) = ("s3:https://127.0.0.1:9/a/b".to_owned(), unfit.map(str::to_owned));
         FitnessResult { address, checked_s, unfit, typical_ms: 40, longest_ms: 70 }
+    }
+
+    fn no_answer() -> Result<FitnessResult, NoVerdict> {
+        Err(NoVerdict::Unreachable("no answer".to_owned()))
     }
 
     fn at(seconds: u64) -> Moment {
@@ -206,16 +231,27 @@ mod tests {
         fitness.recalled(None);
         assert!(fitness.begins(at(1), NOW_S, || false), "this server may be alone");
         assert!(!fitness.begins(at(1), NOW_S, || true), "a check runs");
-        fitness.checked(at(2), Err("no answer".to_owned()));
+        fitness.checked(at(2), no_answer());
         assert_eq!(fitness.trouble(), Some("no answer"));
         assert!(!fitness.begins(at(6), NOW_S, || true));
         assert!(fitness.begins(at(7), NOW_S, || true));
-        fitness.checked(at(8), Err("no answer".to_owned()));
+        fitness.checked(at(8), no_answer());
         assert!(!fitness.begins(at(17), NOW_S, || true), "the pause doubles");
         fitness.files_changed();
         assert!(fitness.begins(at(17), NOW_S, || true));
         fitness.checked(at(18), Ok(verdict(NOW_S, None)));
         assert!(fitness.is_good() && fitness.trouble().is_none());
+    }
+
+    #[test]
+    fn a_store_that_was_away_for_long_is_checked_soon_after_its_return() {
+        let mut fitness = Fitness::new();
+        for _ in 0..20 {
+            fitness.checked(at(0), Err(NoVerdict::Interrupted("429".to_owned())));
+        }
+        assert!(!fitness.begins(at(3_000), NOW_S, || true), "each attempt costs many requests");
+        fitness.checked(at(0), no_answer());
+        assert!(fitness.begins(at(20), NOW_S, || true));
     }
 
     #[test]
@@ -226,7 +262,7 @@ mod tests {
         assert!(!fitness.begins(at(1), NOW_S + WEEK - 1, || true));
         assert!(!fitness.begins(at(1), NOW_S + WEEK, || false), "its vote is needed");
         assert!(fitness.begins(at(1), NOW_S + WEEK, || true));
-        fitness.checked(at(2), Err("no answer".to_owned()));
+        fitness.checked(at(2), no_answer());
         assert!(fitness.is_good(), "it has not failed");
         assert!(fitness.begins(at(60), NOW_S + WEEK, || true));
         fitness.checked(at(61), Ok(verdict(NOW_S + WEEK, Some("two writers have won"))));

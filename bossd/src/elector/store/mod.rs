@@ -117,7 +117,7 @@ impl StoreMember {
         if let Some(seat) = &mut self.seat {
             seat.fitness.files_changed();
             if let Some(proxy) = &mut seat.proxy {
-                proxy.sign_again(clock::now());
+                proxy.handle_reload(clock::now());
             }
             let text = text(seat.member().1);
             self.open(text);
@@ -202,8 +202,8 @@ impl StoreMember {
         let (store, _) = self.seat.as_ref()?.member();
         if self.thread.is_none() {
             return Some(format!(
-                "it cannot use {store}, because bossd was started without a store: add the section [store] \
-                 to node.toml there, and restart bossd"
+                "bossd was started without a store: for {store}, add the section [store] to node.toml \
+                 there, and restart bossd"
             ));
         }
         self.files.as_ref().err().cloned()

@@ -82,7 +82,8 @@ impl Seat {
         let unknown = || self.fitness.trouble().map(str::to_owned);
         view.trouble = trouble.or(view.trouble).or_else(unknown);
         let unfit = self.fitness.unfit().map(str::to_owned);
-        let mut facts = StoreFacts { view, unfit, checked_s: self.fitness.checked_s() };
+        let (checked_s, typical) = (self.fitness.checked_s(), self.fitness.typical());
+        let mut facts = StoreFacts { view, unfit, checked_s, typical };
         self.told.tell(now, &self.store, &facts);
         if self.proxy.is_none() && facts.unfit.is_none() && facts.view.trouble.is_none() {
             facts.view.trouble = Some("it is being checked before its first use".to_owned());

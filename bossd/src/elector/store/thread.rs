@@ -13,7 +13,7 @@ use tokio::sync::mpsc::{self, UnboundedReceiver, UnboundedSender};
 use tokio::task::{LocalSet, spawn_blocking, spawn_local};
 use tracing::info;
 
-use super::fitness::{self, FILE, FitnessResult};
+use super::fitness::{self, FILE, FitnessResult, NoVerdict};
 use super::program::{ProgramStore, Programs};
 use crate::clock;
 use crate::elector::look_ups::LookUps;
@@ -65,8 +65,8 @@ pub(super) enum StoreResult {
     /// The answer to the request with this id.
     Answer(u64, StoreAnswer),
     Recalled(Option<FitnessResult>),
-    /// The end of a check. An error says why it has found nothing out.
-    Checked(Result<FitnessResult, String>),
+    /// The end of a check.
+    Checked(Result<FitnessResult, NoVerdict>),
 }
 
 /// What the thread works with.
@@ -156,8 +156,9 @@ impl OpenRecord {
         read.await.ok().flatten()
     }
 
-    async fn check(&self, helpers: &Helpers) -> Result<FitnessResult, String> {
-        let object = StoreObject::open(&self.access, Some(&self.access.check), helpers)?;
+    async fn check(&self, helpers: &Helpers) -> Result<FitnessResult, NoVerdict> {
+        let object = StoreObject::open(&self.access, Some(&self.access.check), helpers);
+        let object = object.map_err(NoVerdict::Unreachable)?;
         let verdict = fitness::examine(Rc::new(object), &self.access.text.place).await?;
         let (directory, kept) = (helpers.directory.clone(), verdict.clone());
         let written = spawn_blocking(move || fitness::keep(&directory, &kept)).await;

@@ -108,7 +108,8 @@ impl MemberLog {
             };
             let (name, at) = (&member.name, utc(at_s));
             let is_recent = wall_s.saturating_sub(at_s) < REMARKED_S;
-            is_recent.then(|| format!("{name} has had a new state directory since {at}{vote}"))
+            let what = if member.store.is_some() { "record" } else { "state directory" };
+            is_recent.then(|| format!("{name} has had a new {what} since {at}{vote}"))
         };
         members.iter().filter_map(remark).collect()
     }

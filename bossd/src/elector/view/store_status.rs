@@ -2,7 +2,7 @@
 //! connection: its answers to this node take their place.
 
 use control::model::{Member, Presence, Status, StorePromise, StoreStatus};
-use election::{Snapshot, Span, StoreView};
+use election::{Snapshot, Span, StoreView, Timing};
 
 /// N7: a record that no leader needs is read every five minutes. The rest is for a slow answer.
 const ANSWERS_WITHIN: Span = Span::from_secs(310);
@@ -15,6 +15,8 @@ pub struct StoreFacts {
     pub unfit: Option<String>,
     /// When it was last tested, in seconds since 1970.
     pub checked_s: Option<u64>,
+    /// How long a write usually took then.
+    pub typical: Option<Span>,
 }
 
 /// Returns the member that is a store.
@@ -29,12 +31,22 @@ pub(crate) fn lease_for(heartbeat: Span, longest: Span) -> u64 {
     enough.as_millis().div_ceil(1_000)
 }
 
+/// Returns the remedy if the answers of a store usually come after their requests were given up (N1).
+fn too_slow(timing: &Timing, typical: Span) -> Option<String> {
+    (typical > timing.store_patience()).then(|| {
+        let lease = lease_for(timing.heartbeat, typical);
+        format!(
+            "it took {typical} in its check, and needs at least lease = \"{lease}s\" in [timing]"
+        )
+    })
+}
+
 /// Completes the entry of the store. Without `facts`, this node does not ask the store, and the
 /// entry has what the leader tells of it.
 pub(super) fn complete(member: &mut Member, facts: Option<&StoreFacts>, snapshot: &Snapshot) {
     // It has none. The leader gets an answer about hooks from every voter.
     member.hooks_ok = None;
-    let Some(StoreFacts { view, unfit, checked_s }) = facts else {
+    let Some(StoreFacts { view, unfit, checked_s, typical }) = facts else {
         member.store = Some(StoreStatus::default());
         return;
     };
@@ -45,7 +57,11 @@ pub(super) fn complete(member: &mut Member, facts: Option<&StoreFacts>, snapshot
         peer.is_some_and(|peer| peer.connected)
     };
     let votes = answers && unfit.is_none() && !view.broke_its_word && is_linked(&member.name);
-    let trouble = unfit.clone().or_else(|| view.trouble.clone());
+    let with_remedy = |trouble: &String| {
+        let remedy = typical.and_then(|typical| too_slow(&snapshot.state.timing, typical));
+        remedy.map_or_else(|| trouble.clone(), |remedy| format!("{trouble}; {remedy}"))
+    };
+    let trouble = unfit.clone().or_else(|| view.trouble.as_ref().map(with_remedy));
     member.connected = votes || (answers && trouble.is_none());
     member.presence = Some(if member.connected { Presence::Connected } else { Presence::Lost });
     member.last_seen_ms = view.answered.map(Span::as_millis);
@@ -122,7 +138,7 @@ mod tests {
             longest: Span::from_millis(60),
             ..StoreView::default()
         };
-        StoreFacts { view, unfit: None, checked_s: Some(1_790_000_000) }
+        StoreFacts { view, unfit: None, checked_s: Some(1_790_000_000), typical: None }
     }
 
     fn store(status: &Status) -> &Member {
@@ -150,6 +166,14 @@ mod tests {
         let status = with_store(Some(once), false);
         assert!(!store(&status).connected);
         assert!(reasons(&status).contains("beta cannot use gamma: 503"), "{}", reasons(&status));
+    }
+
+    #[test]
+    fn a_store_that_is_too_slow_for_the_lease_has_the_remedy() {
+        let mut slow = StoreFacts { typical: Some(Span::from_millis(1_131)), ..facts() };
+        slow.view.trouble = Some("no answer within 1000 ms".to_owned());
+        let told = reasons(&with_store(Some(slow), false));
+        assert!(told.contains("in its check, and needs at least lease = \"3s\""), "{told}");
     }
 
     #[test]

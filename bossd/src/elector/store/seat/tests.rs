@@ -5,7 +5,7 @@ use std::sync::Arc;
 use election::{ClusterId, ClusterState, Incarnation, Record, Tag};
 
 use super::*;
-use crate::elector::store::fitness::FitnessResult;
+use crate::elector::store::fitness::{FitnessResult, NoVerdict};
 use crate::elector::view::explain::tests::{restarted_node, snapshot};
 
 fn beta() -> Node {
@@ -29,9 +29,9 @@ fn a_store_is_used_only_while_its_last_check_has_succeeded() {
     let facts = seat.report(clock::now(), None);
     assert!(facts.view.trouble.expect("a reason").contains("being checked"));
     for (result, is_used) in [
-        (Err("no answer".to_owned()), false),
+        (Err(NoVerdict::Unreachable("no answer".to_owned())), false),
         (Ok(verdict(None)), true),
-        (Err("no answer".to_owned()), true),
+        (Err(NoVerdict::Unreachable("no answer".to_owned())), true),
         (Ok(verdict(Some("two writers have won"))), false),
     ] {
         let what = format!("{result:?}");
