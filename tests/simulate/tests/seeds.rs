@@ -5,8 +5,8 @@ use simulate::{Broken, ShellMutant, Summary, Tell, faults_of, pair, regressions,
 
 /// A debug build runs these in a few seconds.
 const WORLDS: u64 = 30;
-/// A broken store gives two bosses within so many pairs.
-const PAIRS: u64 = 1_000;
+/// A broken store gives two bosses within so many pairs. A restored one does so in about one of 1,500.
+const PAIRS: u64 = 10_000;
 
 fn assert_holds(seed: u64, total: &mut Summary) {
     let outcome = run(seed, faults_of(seed), Broken::Nothing, Tell::Nothing);
