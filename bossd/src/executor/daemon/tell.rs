@@ -7,6 +7,7 @@ use tracing::{info, warn};
 use super::Daemon;
 use super::stop::Stopping;
 use crate::clock;
+use crate::executor::clean_up::AfterFailure;
 use crate::ipc::ToElector;
 use crate::journal;
 use crate::systemd::{Extension, notify};
@@ -76,10 +77,13 @@ impl Daemon {
             Some(message) => message.say(),
             None => notify::say_again(),
         }
-        // A clean-up is not the unit's main process, so the service manager ignores its messages.
+        // The service manager ignores the messages of a clean-up that is not the unit's main process. That
+        // one never retries.
+        let is_heard =
+            !self.environment.is_clean_up || self.after_failure == AfterFailure::RetryOnce;
         let starts = !self.serving && !self.machine.borrow().is_idle();
         let is_busy = starts || self.stopping != Stopping::No;
-        if is_busy && !self.environment.is_clean_up && self.extension.is_due(now) {
+        if is_busy && is_heard && self.extension.is_due(now) {
             Extension::ask(self.watchdog.anew(now));
         }
     }
