@@ -267,8 +267,9 @@ fn assemble(
     }
     let cluster_ids = settings.cluster_ids.clone();
     let (state, events) = (Arc::clone(&stored.hard.state), peer_sender.clone());
-    let listed = config.cluster.state.members.clone();
-    let beginning = observers::Beginning { state, listed, look_ups: look_ups.clone(), events };
+    let in_file = config.cluster.state.members.clone();
+    let beginning =
+        observers::Beginning { state, listed: in_file, look_ups: look_ups.clone(), events };
     let peers = Peers::start(settings, peer_sender)?;
     peers.set_virtual_ips(config.virtual_ips());
     let discovery = Discovery::start(&config, &start.tls, &cluster_ids, listen, look_ups.clone());

@@ -77,23 +77,24 @@ impl Link {
         }
     }
 
-    /// Tries each address. The error is that of the last one.
+    /// Tries each address. A refusal says more than the error of any other address.
     async fn attach_anywhere(&self) -> Result<(TlsStream<TcpStream>, Hello), End> {
-        let mut last = End::Silent;
+        let mut errors = Vec::new();
         for listed in &self.addresses {
             let found = self.look_ups.addresses(listed).await.unwrap_or_else(|why| {
-                last = End::Refused(why);
+                errors.push(End::Refused(why));
                 Vec::new()
             });
             for address in found {
                 match timeout(INTRODUCTION, Box::pin(self.attach(address))).await {
                     Ok(Ok(attached)) => return Ok(attached),
-                    Ok(Err(end)) => last = end,
-                    Err(_) => last = End::Silent,
+                    Ok(Err(end)) => errors.push(end),
+                    Err(_) => errors.push(End::Silent),
                 }
             }
         }
-        Err(last)
+        let best = errors.into_iter().max_by_key(|end| !matches!(end, End::Unreachable(_)));
+        Err(best.unwrap_or(End::Silent))
     }
 
     async fn attach(&self, address: SocketAddr) -> Result<(TlsStream<TcpStream>, Hello), End> {
