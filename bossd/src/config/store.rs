@@ -46,8 +46,9 @@ pub(super) fn parse_store(text: &str) -> Result<Option<Address>, Mistake> {
     }
     if !is_known {
         let help = format!(
-            "a server is HOST:PORT, and a store begins with one of {}: see boss-witness(7)",
-            KINDS.map(|kind| format!("{kind}:")).join(" ")
+            "write HOST:PORT for a server, or KIND:PLACE for a store. The kinds are {}; see \
+             boss-witness(7)",
+            KINDS.join(", ")
         );
         return Err(Mistake::new("this is the address of neither a server nor a store", help));
     }

@@ -16,31 +16,21 @@ use crate::tls::TlsError;
 /// Reads what the elector needs for a store. An observer that is not a member needs nothing: it may have
 /// the same configuration as the members, but not their credentials.
 pub(super) fn for_elector(config: &Config) -> Result<StoreFiles, String> {
-    if config.node.attach == Attach::Follows {
-        return Ok(StoreFiles::default());
-    }
-    let files = read(config)?;
-    if let Some(place) = place_in(config) {
-        credentials(config, &files, &place)?;
-    }
-    Ok(files)
+    if config.node.attach == Attach::Follows { Ok(StoreFiles::default()) } else { read(config) }
 }
 
-/// Returns what would keep this server from using the store, as far as its own files tell.
+/// Returns what would keep this server from using the store of its cluster.toml, as far as its own files
+/// tell. The daemon does not judge so, because the cluster may have another store by now.
 pub fn check(config: &Config) -> Result<(), String> {
-    for_elector(config)?;
-    let place = place_in(config).filter(|_| config.node.attach != Attach::Follows);
-    let Some(path) = place.and_then(|place| place.program()?.first().cloned()) else {
-        return Ok(());
-    };
+    let files = for_elector(config)?;
+    let address = config::store_of(config).filter(|_| config.node.attach != Attach::Follows);
+    let Some(place) = address.and_then(|address| Place::parse(address).ok()) else { return Ok(()) };
+    credentials(config, &files, &place)?;
+    let Some(path) = place.program().and_then(|argv| argv.first()) else { return Ok(()) };
     let remedy = "install it, or correct the address in cluster.toml";
-    fs::metadata(&path)
+    fs::metadata(path)
         .map(drop)
         .map_err(|error| format!("{path}, the program of the store: {error}; {remedy}"))
-}
-
-fn place_in(config: &Config) -> Option<Place> {
-    Place::parse(config::store_of(config)?).ok()
 }
 
 /// Parses the credentials for the store at `place`. A program reads its own.
@@ -190,7 +180,8 @@ mod tests {
             config::parse(&sources, "alpha").expect("valid")
         };
         let etcd = config("etcd:http://127.0.0.1:9/web", "[store]\ncredentials = \"store.key\"");
-        let why = for_elector(&etcd).expect_err("a reload refuses it");
+        assert!(for_elector(&etcd).is_ok(), "the cluster may have another store");
+        let why = check(&etcd).expect_err("it is misspelt");
         assert!(why.contains("store.key: line 1: "), "{why}");
         let why = check(&config("run:/nowhere/store web", "")).expect_err("it is missing");
         assert!(why.starts_with("/nowhere/store, the program of the store: "), "{why}");
