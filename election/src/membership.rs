@@ -5,7 +5,7 @@
 use crate::cluster_state::MemberChanges;
 use crate::command::{Answer, Command, CommandError, MemberChange};
 use crate::id::{Incarnation, NodeId};
-use crate::members::{Kind, Member, Members};
+use crate::members::{Address, Kind, Member, Members};
 use crate::message::Message;
 use crate::moment::Moment;
 use crate::mutant::Mutant;
@@ -127,6 +127,18 @@ impl Node {
             let why =
                 "no other voter answers, so no node could be boss. Bring another one back first";
             return Err(CommandError::MembersStay(why.to_owned()));
+        }
+        let moves = changed.find(node).is_some_and(|member| present != Some(&member.address));
+        if had_vote && moves && present.is_some_and(Address::is_store) {
+            // N9: the record at the new address has no vote at first.
+            let others = changed.voting().filter(|it| *it != node && self.is_answering(it, now));
+            if others.count() < changed.quorum() {
+                let why = format!(
+                    "{node} gets its vote at a new address only when both servers are there, so the \
+                     cluster would stop. Bring the other server back first"
+                );
+                return Err(CommandError::MembersStay(why));
+            }
         }
         if had_vote == votes {
             return Ok(Some(changed));

@@ -340,6 +340,7 @@ impl Stage {
             }
             ("remove", []) => MemberChange::Remove { node },
             ("kind", [name]) => MemberChange::SetKind { node, kind: kind_of(name)? },
+            ("address", ["store"]) => super::store::moved(node),
             ("address", [address]) => {
                 let address = address.parse().map_err(|_| format!("no address: {address}"))?;
                 MemberChange::SetAddress { node, address: Address::Ip(address) }

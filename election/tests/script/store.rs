@@ -29,6 +29,12 @@ pub(super) fn added(node: NodeId) -> MemberChange {
     MemberChange::Add { node, address, priority, kind, at_s: None }
 }
 
+/// Another address for the member that is a record. The record of the world stays the same.
+pub(super) fn moved(node: NodeId) -> MemberChange {
+    let address = Address::Store("s3:https://store.example/boss/other".to_owned());
+    MemberChange::SetAddress { node, address }
+}
+
 impl Stage {
     pub(super) fn change_store(&mut self, words: &[&str]) -> Result<(), String> {
         let host = match words {
