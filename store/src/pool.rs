@@ -119,7 +119,8 @@ fn tls(name: &str, ca_pem: &[u8]) -> Result<Tls, String> {
     roots.add_parsable_certificates(CertificateDer::pem_slice_iter(ca_pem).flatten());
     if roots.is_empty() {
         return Err("there is no certificate of an authority for https://: \
-                    install ca-certificates, or name a file in [store] ca"
+                    the file in [store] ca needs one in PEM format. Without that key, install \
+                    ca-certificates"
             .to_owned());
     }
     let provider = Arc::new(rustls::crypto::ring::default_provider());

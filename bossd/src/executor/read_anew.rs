@@ -96,8 +96,11 @@ pub(super) fn read_anew(
         })
         .collect();
     changes.extend(tls_changes(&before.tls, old_facts.as_ref(), &tls, &facts));
-    if !changes.iter().any(|change| change.key == CREDENTIALS) {
-        changes.extend(credentials_change(&config, before.store.as_ref(), store.as_ref()));
+    for change in store_changes(&config, before.store.as_ref(), store.as_ref()) {
+        // Another path is listed already.
+        if !changes.iter().any(|listed| listed.key == change.key) {
+            changes.push(change);
+        }
     }
     let notes = clashes.warnings;
     Ok(NewFiles { anew: Anew { sources, tls, store }, config, changes, notes })
@@ -135,21 +138,32 @@ fn tls_changes(
     changes.collect()
 }
 
-/// Returns the change of the credentials for a store if the same file has others. They are never shown.
-fn credentials_change(
+/// Returns a change for each file of a store that has another content, which is never shown.
+fn store_changes(
     config: &Config,
     old: Option<&StoreFiles>,
     new: Option<&StoreFiles>,
-) -> Option<Change> {
-    let file = config.store.as_ref()?.credentials.as_ref()?.display();
-    let (old, new) = (old.map(|files| &files.credentials), new.map(|files| &files.credentials));
-    (new.is_some() && old != new).then(|| Change {
-        key: CREDENTIALS.to_owned(),
-        old: Some(format!("{file} (the former content)")),
-        new: Some(format!("{file} (new content)")),
-        effect: Effect::Taken,
-        why: None,
-    })
+) -> Vec<Change> {
+    let (Some(section), Some(new)) = (&config.store, new) else { return Vec::new() };
+    let files = [
+        (
+            "store.credentials",
+            &section.credentials,
+            old.is_some_and(|old| old.credentials == new.credentials),
+        ),
+        ("store.ca", &section.ca, old.is_some_and(|old| old.ca_pem == new.ca_pem)),
+    ];
+    let change = |(key, file, is_same): (&str, &Option<PathBuf>, bool)| {
+        let file = file.as_ref().filter(|_| !is_same)?.display();
+        Some(Change {
+            key: key.to_owned(),
+            old: Some(format!("{file} (the former content)")),
+            new: Some(format!("{file} (new content)")),
+            effect: Effect::Taken,
+            why: None,
+        })
+    };
+    files.into_iter().filter_map(change).collect()
 }
 
 fn authorities(facts: &CertFacts) -> String {
@@ -161,6 +175,5 @@ fn short(fingerprint: &str) -> &str {
     fingerprint.get(..SHOWN).unwrap_or(fingerprint)
 }
 
-const CREDENTIALS: &str = "store.credentials";
 /// Eight bytes in hexadecimal, with colons.
 const SHOWN: usize = 8 * 3 - 1;

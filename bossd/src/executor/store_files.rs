@@ -6,7 +6,7 @@ use std::io::{self, ErrorKind};
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
-use store::{Credentials, Place};
+use store::{Client, Credentials, Place};
 
 use super::tls_files::read_file;
 use crate::config::{self, Attach, Config, StoreConfig};
@@ -25,8 +25,11 @@ pub fn check(config: &Config) -> Result<(), String> {
     let files = for_elector(config)?;
     let address = config::store_of(config).filter(|_| config.node.attach != Attach::Follows);
     let Some(place) = address.and_then(|address| Place::parse(address).ok()) else { return Ok(()) };
-    credentials(config, &files, &place)?;
-    let Some(path) = place.program().and_then(|argv| argv.first()) else { return Ok(()) };
+    let Some(path) = place.program().and_then(|argv| argv.first()) else {
+        let credentials = credentials(config, &files, &place)?;
+        // This connects to nothing.
+        return Client::new(place, credentials, &files.ca_pem).map(drop);
+    };
     let remedy = "install it, or correct the address in cluster.toml";
     fs::metadata(path)
         .map(drop)
@@ -183,6 +186,9 @@ mod tests {
         assert!(for_elector(&etcd).is_ok(), "the cluster may have another store");
         let why = check(&etcd).expect_err("it is misspelt");
         assert!(why.contains("store.key: line 1: "), "{why}");
+        let with_key_as_ca = config("etcd:https://127.0.0.1:9/web", "[store]\nca = \"store.key\"");
+        fs::write(&key, "user = boss\npassword = geheim\n").expect("ours");
+        assert!(check(&with_key_as_ca).is_err_and(|why| why.contains("no certificate")));
         let why = check(&config("run:/nowhere/store web", "")).expect_err("it is missing");
         assert!(why.starts_with("/nowhere/store, the program of the store: "), "{why}");
         assert_eq!(check(&config("run:/bin/sh web", "")), Ok(()));

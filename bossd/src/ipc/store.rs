@@ -58,9 +58,23 @@ pub fn object_in(mut output: Vec<u8>) -> Option<Object> {
     is_valid.then_some(Object { tag, bytes })
 }
 
+/// Returns the end of what a program has written to its standard error, in one line. Programs such as
+/// psql follow an error with its place or a hint.
+pub fn complaint<'l>(lines: impl DoubleEndedIterator<Item = &'l str>) -> String {
+    let mut last: Vec<_> = lines.rev().take(3).map(str::trim).collect();
+    last.reverse();
+    last.join(" ")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_error_of_several_lines_keeps_its_cause() {
+        let said = "connecting\nERROR:  no such table\nLINE 1: SELECT\n        ^\n";
+        assert_eq!(complaint(said.lines()), "ERROR:  no such table LINE 1: SELECT ^");
+    }
 
     #[test]
     fn the_credentials_are_not_shown() {

@@ -12,7 +12,7 @@ use tokio::process::Command;
 use crate::account::{Account, Ids};
 use crate::hooks::plan::PATH;
 use crate::hooks::trust;
-use crate::ipc::store::object_in;
+use crate::ipc::store::{complaint, object_in};
 
 pub(super) struct DirectProgramStore {
     path: PathBuf,
@@ -26,7 +26,7 @@ pub(super) struct DirectProgramStore {
 struct Ended {
     status: ExitStatus,
     output: Vec<u8>,
-    /// The last line of its errors.
+    /// The last lines of its errors.
     complaint: String,
 }
 
@@ -81,8 +81,7 @@ impl DirectProgramStore {
         })?;
         let status = status.map_err(|error| Failure::Unknown(told(&error)))?;
         let errors = String::from_utf8_lossy(&errors);
-        let complaint = errors.lines().last().unwrap_or_default().to_owned();
-        Ok(Ended { status, output, complaint })
+        Ok(Ended { status, output, complaint: complaint(errors.lines()) })
     }
 
     /// Returns the output of a success, and `None` for "no".

@@ -102,6 +102,7 @@ impl MemberLog {
             let mut latest = self.0.values().rev().filter(|it| it.event == NEW_DISK);
             let at_s = latest.find(|it| it.member == member.name)?.at_s;
             let vote = match (member.voter, member.returns_as) {
+                (true, _) if member.store.is_some() && !member.votes_now() => "",
                 (true, _) => ", and has its vote back",
                 (false, Some(_)) => ", and gets its vote back when it has caught up",
                 (false, None) => "",

@@ -10,6 +10,10 @@ use crate::elector::keepers::lost_state::LOST;
 pub(super) fn advice(status: &Status) -> Option<String> {
     let quorum = status.quorum;
     if quorum.connected >= quorum.needed {
+        let waits = status.members.iter().find(|it| it.returns_as.is_some());
+        if let Some(third) = waits.filter(|_| quorum.voters == 2) {
+            return Some(format!("two voters survive no loss: {} has no vote yet", third.name));
+        }
         return about_number(quorum.voters);
     }
     // A pair starts only with both servers: a store has no vote in a cluster without a state.

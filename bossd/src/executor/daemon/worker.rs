@@ -84,8 +84,9 @@ impl Daemon {
     /// Has the worker call the program of a store.
     pub(super) fn call_store(&self, ask: u64, call: ProgramCall) {
         if !self.worker.orders().send(ToWorker::Store { ask, call }) {
-            let why = "the process that runs this program has ended, or does not run: cluster.toml on \
-                       this server must have the same address for the store";
+            let why = "the process that runs this program has ended, or does not run: if \
+                       cluster.toml on this server had no member with this address at the start, add \
+                       one, and restart bossd";
             self.tell(ToElector::StoreAnswered { ask, answer: Err(why.to_owned()) });
         }
     }

@@ -17,7 +17,7 @@ use super::run::{News, Work};
 use crate::account::Account;
 use crate::config::{self, Config};
 use crate::executor::runner::tree::Spared;
-use crate::ipc::store::{ProgramCall, ProgramOutput, ProgramVerb};
+use crate::ipc::store::{ProgramCall, ProgramOutput, ProgramVerb, complaint};
 
 /// The beginning of such an address.
 pub(super) const PROGRAM: &str = "run:";
@@ -150,17 +150,15 @@ async fn run(
         pause(LIMIT).await;
         Interruption::Timeout(LIMIT)
     };
-    let mut run = program::run_exchange(program, spared, cut, &exchange).await;
+    let run = program::run_exchange(program, spared, cut, &exchange).await;
     let (status, output) = (exchange.status.get(), exchange.output.take());
     match run.outcome {
         Ok(()) if status == Some(0) => Ok(Some(output)),
         Ok(()) => Err("has left a process with its output".to_owned()),
         // A shell ends with status 1 for many reasons, but not without a word.
         Err(_) if status == Some(1) && output.is_empty() && run.said.is_empty() => Ok(None),
-        Err(why) => Err(match run.said.pop() {
-            Some(last) => format!("{why}: {last}"),
-            None => why,
-        }),
+        Err(why) if run.said.is_empty() => Err(why),
+        Err(why) => Err(format!("{why}: {}", complaint(run.said.iter().map(String::as_str)))),
     }
 }
 

@@ -406,6 +406,8 @@ mod tests {
         assert!(!is_moving(&snapshot, soon), "alpha acts");
         snapshot.boss = None;
         assert!(is_moving(&snapshot, soon), "alpha is elected and has the claim");
+        snapshot.promise_left = Span::ZERO;
+        assert!(!is_moving(&snapshot, soon), "an observer has not heard of alpha for a while");
         snapshot.leader = None;
         assert!(!is_moving(&snapshot, soon), "alpha is lost and may still act");
         Arc::make_mut(&mut snapshot.state).claim = Claim::None;
