@@ -131,11 +131,11 @@ impl Node {
         let moves = changed.find(node).is_some_and(|member| present != Some(&member.address));
         if had_vote && moves && present.is_some_and(Address::is_store) {
             // N9: the record at the new address has no vote at first.
-            let others = changed.voting().filter(|it| *it != node && self.is_answering(it, now));
+            let others = changed.voting().filter(|it| *it != node && self.can_commit(it, now));
             if others.count() < changed.quorum() {
                 let why = format!(
-                    "{node} gets its vote at a new address only when both servers are there, so the \
-                     cluster would stop. Bring the other server back first"
+                    "{node} gets its vote at a new address only when both servers run and can write \
+                     their state, so the cluster would stop. Bring the other server back first"
                 );
                 return Err(CommandError::MembersStay(why));
             }
@@ -207,6 +207,13 @@ impl Node {
     /// Returns whether `node` is this leader or has answered it within L.
     fn is_answering(&self, node: &NodeId, now: Moment) -> bool {
         *node == self.me || !self.is_unheard(node, now)
+    }
+
+    /// Returns whether `node` would store the next version of this leader.
+    fn can_commit(&self, node: &NodeId, now: Moment) -> bool {
+        let Mode::Leader(leader) = &self.standing else { return false };
+        let can_write = leader.progress.get(node).is_none_or(|progress| progress.facts.disk_ok);
+        self.is_answering(node, now) && can_write && !self.stopped.contains(node)
     }
 
     /// Returns whether this leader has had no answer from `node` within L.
