@@ -103,7 +103,11 @@ impl Proxy {
         }
         let is_unread = self.is_stale || matches!(self.found, Found::Unknown);
         let is_old = !is_covered && !self.was_read_within(RARELY, now);
-        if is_unread || is_old {
+        // An earlier leader has written it. With the old tag, a promise would take three requests.
+        let is_of_earlier_term = others
+            && self.voter(node).is_some_and(|known| known.record.term < leader.term)
+            && !self.was_read_within(leader.elected_at.elapsed(now).plus(LATE), now);
+        if is_unread || is_old || is_of_earlier_term {
             return self.read(now, node);
         }
         // From here on, the record is the one that was read.
