@@ -11,7 +11,7 @@ use super::{Effects, leftovers};
 /// some process must give that hook the time of a planned demote.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum AfterFailure {
-    /// The process ends, because another one follows that retries.
+    /// The process ends, because another one follows that retries, or the operator does not wait.
     End,
     /// It retries once. It holds the lock meanwhile, so more attempts would keep out a new bossd and
     /// the operator's declaration.
@@ -19,9 +19,9 @@ pub(super) enum AfterFailure {
 }
 
 impl AfterFailure {
-    /// `is_followed`: another process will retry.
-    pub(super) fn retry_unless(is_followed: bool) -> Self {
-        if is_followed { Self::End } else { Self::RetryOnce }
+    /// Retries once, unless there is a reason to end.
+    pub(super) fn retry_unless(ends: bool) -> Self {
+        if ends { Self::End } else { Self::RetryOnce }
     }
 }
 

@@ -343,6 +343,8 @@ impl Daemon {
                 message_id = journal::ELECTOR_HANGS,
                 "the elector did not stop in time: killing it"
             );
+            // The demote has had its time.
+            self.after_failure = AfterFailure::End;
             self.stop_at_once();
         }
     }

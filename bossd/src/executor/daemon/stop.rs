@@ -36,6 +36,8 @@ pub(super) enum Stopping {
 impl Daemon {
     /// Handles SIGTERM: stops in order the first time, at once the second time.
     pub(super) fn handle_terminate(&mut self, now: Moment) {
+        // X7: no start follows a stop.
+        self.after_failure = AfterFailure::retry_unless(self.stopping != Stopping::No);
         match (self.stopping, &self.elector) {
             // An elector that does not serve yet has nothing to hand over.
             (Stopping::No, Some(elector)) if self.serving && !self.machine.borrow().is_stuck() => {
@@ -63,8 +65,8 @@ impl Daemon {
     }
 
     /// Ends a stop once no elector runs and nothing is active: the `stop` hooks run last. If a
-    /// demote has failed, the process ends without them; the next start finds "acting" and tries
-    /// again.
+    /// demote has failed ([`AfterFailure`]), the process ends without them; the next start finds
+    /// "acting" and tries again.
     pub(super) fn end_if_due(&mut self) {
         if self.elector.is_some() || self.reaping.is_some() {
             return;

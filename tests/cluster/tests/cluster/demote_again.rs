@@ -306,3 +306,14 @@ fn a_slow_demote_gets_its_time_in_the_clean_up_of_an_operator() {
     let ended = clean_up.output().expect("it runs");
     assert!(ended.status.success(), "{}", String::from_utf8_lossy(&ended.stderr));
 }
+
+/// No start follows a stop, and the clean-up of a unit has only the time of an urgent demote.
+#[test]
+fn a_slow_demote_gets_its_time_in_a_stop() {
+    let mut bed = with_slow_demote();
+    let boss = bed.boss();
+    fails_to_let_go(&mut bed, &boss);
+    bed.node(boss.index).stop();
+    let ended = bed.gone(boss.index);
+    assert_eq!(ended.and_then(|it| it.code()), Some(0));
+}
