@@ -97,7 +97,10 @@ impl Environment {
         become_subreaper().map_err(system("becoming the subreaper of the hooks' processes"))?;
         let (network, network_news) = Network::new(config.node.realtime);
         network.configure(NetworkConfig::of(&config)).map_err(system("starting a thread"))?;
-        let lock = lock::take(&config.node.run_directory)?;
+        let mut lock = lock::take(&config.node.run_directory)?;
+        if is_clean_up {
+            lock::mark_as_clean_up(&mut lock);
+        }
         let record = config.node.record_directory();
         fs::DirBuilder::new()
             .recursive(true)

@@ -51,6 +51,13 @@ pub(super) fn take(run_directory: &Path) -> Result<Flock<File>, ExecutorError> {
     Err(ExecutorError::Running(path))
 }
 
+/// Tells others that the holder of this lock ends by itself, so that they wait for it. Its arguments
+/// do not show that if it is a start that has failed.
+pub(super) fn mark_as_clean_up(lock: &mut Flock<File>) {
+    // A missing line does no harm.
+    let _ = writeln!(lock, "{CLEAN_UP}");
+}
+
 /// Returns whether a running process has this run directory, as far as the lock file tells. Takes no
 /// lock.
 pub(super) fn is_held(run_directory: &Path) -> bool {
@@ -134,7 +141,7 @@ impl LockHolder {
             Ok(line) => {
                 let cleans_up =
                     |word: &[u8]| CLEAN_UPS.iter().any(|option| option.as_bytes() == word);
-                if line.split(|byte| *byte == 0).any(cleans_up) {
+                if line.split(|byte| *byte == 0).any(cleans_up) || lines.any(|it| it == CLEAN_UP) {
                     Self::CleanUp
                 } else {
                     Self::Daemon
@@ -146,6 +153,8 @@ impl LockHolder {
     }
 }
 
+/// The third line of the lock file, if a clean-up holds it.
+const CLEAN_UP: &str = "clean-up";
 /// The options of processes that take the lock and end by themselves.
 const CLEAN_UPS: [&str; 2] = ["--clean-up", stand_in::OPTION];
 
@@ -222,6 +231,18 @@ mod tests {
         assert!(waiting.join().expect("it ended"));
         drop(clean_up.stdin.take());
         clean_up.wait().expect("ours");
+    }
+
+    #[test]
+    fn a_start_that_only_cleans_up_counts_as_a_clean_up() {
+        let home = tempfile::tempdir().expect("a directory");
+        let path = home.path().join("lock");
+        let mut lock = take(home.path()).expect("the lock is free");
+        mark_as_clean_up(&mut lock);
+        assert_eq!(LockHolder::of(&path), LockHolder::CleanUp);
+        drop(lock);
+        let _lock = take(home.path()).expect("it is waited for");
+        assert_eq!(LockHolder::of(&path), LockHolder::Daemon);
     }
 
     #[test]
