@@ -79,7 +79,7 @@ impl CheckedStore {
         })?;
         // An invalid address is not repeated, because it could contain a password.
         let place = Place::parse(address).map_err(|why| format!("--address: {why}"))?;
-        let files = store_files::read(&config)?;
+        let files = store_files::read_for(config.store.as_ref(), Some(address))?;
         let settings = config.store.as_ref();
         let credentials = store_files::credentials(&config, &files, &place)?;
         Ok(Self {

@@ -16,7 +16,10 @@ use crate::tls::TlsError;
 /// Reads what the elector needs for a store. An observer that is not a member needs nothing: it may have
 /// the same configuration as the members, but not their credentials.
 pub(super) fn for_elector(config: &Config) -> Result<StoreFiles, String> {
-    if config.node.attach == Attach::Follows { Ok(StoreFiles::default()) } else { read(config) }
+    if config.node.attach == Attach::Follows {
+        return Ok(StoreFiles::default());
+    }
+    read_for(config.store.as_ref(), config::store_of(config))
 }
 
 /// Returns what would keep this server from using the store of its cluster.toml, as far as its own files
@@ -49,14 +52,14 @@ pub fn credentials(
     })
 }
 
-/// Reads what this configuration needs for a store, or returns what is wrong, with the remedy.
-pub fn read(config: &Config) -> Result<StoreFiles, String> {
-    read_for(config.store.as_ref(), config::store_of(config))
-}
-
+/// Reads what is needed for a store, or returns what is wrong, with the remedy.
+///
 /// `address` is that of the member that is a store, if the file has one. Without it, an operator can add
 /// one later, if there is a section `[store]`.
-fn read_for(section: Option<&StoreConfig>, address: Option<&str>) -> Result<StoreFiles, String> {
+pub fn read_for(
+    section: Option<&StoreConfig>,
+    address: Option<&str>,
+) -> Result<StoreFiles, String> {
     if section.is_none() && address.is_none() {
         return Ok(StoreFiles::default());
     }
@@ -66,8 +69,8 @@ fn read_for(section: Option<&StoreConfig>, address: Option<&str>) -> Result<Stor
     let ca_pem = if let Some(path) = own {
         read_file(path, LONGEST_BUNDLE).map_err(unreadable(path, "ca"))?
     } else if address.is_some_and(|address| !address.contains(":https://")) {
-        // A program, or a store without encryption.
-        Vec::new()
+        // This store needs none, but an operator can move the record to one that does.
+        authorities_of_the_system().ok().flatten().unwrap_or_default()
     } else {
         let found = authorities_of_the_system()?;
         if found.is_none() && address.is_some() {
@@ -195,9 +198,12 @@ mod tests {
     }
 
     #[test]
-    fn a_server_without_a_store_and_one_with_a_program_need_no_files() {
-        for address in [None, Some("run:/usr/bin/store web"), Some("etcd:http://127.0.0.1:9/web")] {
-            assert_eq!(read_for(None, address), Ok(StoreFiles::default()), "{address:?}");
+    fn a_store_without_encryption_can_move_to_one_with_it() {
+        assert_eq!(read_for(None, None), Ok(StoreFiles::default()));
+        let wanted = read_for(None, Some("s3:https://127.0.0.1:9/bucket/web"));
+        assert!(wanted.as_ref().is_ok_and(|it| !it.ca_pem.is_empty()), "install ca-certificates");
+        for address in ["run:/usr/bin/store web", "etcd:http://127.0.0.1:9/web"] {
+            assert_eq!(read_for(None, Some(address)), wanted, "{address}");
         }
     }
 }
