@@ -115,6 +115,8 @@ impl Addresses {
         if self.check.is_due(now) {
             self.begun = stage;
             self.check.start(now, HostAddresses::read);
+        } else if seen.is_some() && matches!(stage, NodeStage::Idle(_)) && self.events.0.is_some() {
+            self.check.put_off(now.plus(WHILE_IDLE));
         }
         // After a demote, addresses are not missing.
         let ended = self.reign.take_if(|reign| stage != NodeStage::Acts(reign.epoch));
@@ -227,8 +229,8 @@ fn passing(text: &str) -> BTreeSet<Ipv6Addr> {
     text.lines().filter_map(address).collect()
 }
 
-/// Notices when the kernel adds or removes an address, so that the next check starts at once. The
-/// content of the kernel's messages is not read.
+/// Notices when the kernel adds or removes an address or an interface, so that the next check starts
+/// at once. The content of the kernel's messages is not read.
 struct AddressEvents(Option<OwnedFd>);
 
 impl AddressEvents {
@@ -237,7 +239,7 @@ impl AddressEvents {
         let flags = SockFlag::SOCK_CLOEXEC | SockFlag::SOCK_NONBLOCK;
         let (family, protocol) = (AddressFamily::Netlink, SockProtocol::NetlinkRoute);
         let listening = socket(family, SockType::Raw, flags, protocol).and_then(|socket| {
-            bind(socket.as_raw_fd(), &NetlinkAddr::new(0, ADDRESSES_CHANGE))?;
+            bind(socket.as_raw_fd(), &NetlinkAddr::new(0, CHANGES))?;
             Ok(socket)
         });
         Self(listening.ok())
@@ -259,12 +261,15 @@ impl AddressEvents {
 
 /// For changes that the kernel does not report.
 const EVERY: Span = Span::from_secs(2);
+/// The same while no address can be missing.
+const WHILE_IDLE: Span = Span::from_secs(30);
 /// The hooks should have restored the addresses within this time.
 const PATIENCE: Span = Span::from_secs(2);
 /// The most messages read in one turn of the loop. The rest is left for the next one.
 const MOST_EVENTS: u32 = 64;
-/// The groups of the kernel's messages about addresses.
-const ADDRESSES_CHANGE: u32 = (libc::RTMGRP_IPV4_IFADDR | libc::RTMGRP_IPV6_IFADDR).cast_unsigned();
+/// The groups of the kernel's messages about interfaces and addresses.
+const CHANGES: u32 =
+    (libc::RTMGRP_LINK | libc::RTMGRP_IPV4_IFADDR | libc::RTMGRP_IPV6_IFADDR).cast_unsigned();
 const IF_INET6: &str = "/proc/self/net/if_inet6";
 /// `IFA_F_PERMANENT`: the address has no limited lifetime.
 const PERMANENT: u8 = 0x80;

@@ -46,6 +46,11 @@ impl<T: Send + 'static> PeriodicCheck<T> {
         self.next = now;
     }
 
+    /// Makes the next check due at a later time.
+    pub(super) fn put_off(&mut self, until: Moment) {
+        self.next = until;
+    }
+
     /// Starts a check. If `look` returns `None`, the result is ignored until the next check.
     pub(super) fn start(&mut self, now: Moment, look: impl FnOnce() -> Option<T> + Send + 'static) {
         self.next = now.plus(self.every);

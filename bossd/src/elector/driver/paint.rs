@@ -2,14 +2,15 @@
 
 use std::sync::Arc;
 
-use super::{Driver, PICTURE, SIGN_OF_LIFE};
+use super::{Driver, PICTURE, QUIET_PICTURE, SIGN_OF_LIFE};
 use crate::clock;
 
 impl Driver {
     /// Publishes a new picture if something has happened, or if the last one is too old.
     pub(super) fn paint_if_due(&mut self) {
         let now = clock::now();
-        if self.pictured.is_some_and(|at| !at.plus(PICTURE).over_when_either(now)) {
+        let lasts = if self.node.known_boss(now).is_some() { QUIET_PICTURE } else { PICTURE };
+        if self.pictured.is_some_and(|at| !at.plus(lasts).over_when_either(now)) {
             return;
         }
         let has_changed = self.pictured.replace(now).is_none();

@@ -18,6 +18,7 @@ use super::wire::kind;
 use super::{PeerEvent, wait};
 
 /// A connection, with what is needed to carry its frames.
+#[derive(Clone)]
 pub(super) struct Channel {
     pub(super) connection: Connection,
     pub(super) incarnation: u128,
@@ -28,11 +29,10 @@ pub(super) struct Channel {
 }
 
 impl Channel {
-    /// Runs until the connection is no longer needed, and returns the reason.
+    /// Carries the streams until the connection is no longer needed, and returns the reason.
     pub(super) async fn carry(self, mode: watch::Receiver<WriterMode>) -> String {
         let written = Notify::new();
-        // The stream is read to its end even after the connection was closed, so only an invalid
-        // datagram may end this early.
+        // The stream is read to its end even after the connection was closed.
         let both = async {
             tokio::try_join!(self.read_stream(), self.write_stream(mode.clone(), &written))
                 .map(|_| ())
@@ -40,20 +40,15 @@ impl Channel {
         let outcome = tokio::select! {
             outcome = both => outcome,
             () = drained_too_long(mode.clone()) => Ok(()),
-            Err(error) = self.read_datagrams() => Err(error),
             never = self.probe(&written) => match never {},
         };
-        let peer = &self.peer.name;
         if let Err(error) = outcome {
-            self.peer.keep_out(&error.to_string());
-            let text = format!("{peer} sent {error}");
-            self.connection.close(MALFORMED, text.as_bytes());
-            return text;
+            return self.refuse(&error);
         }
         // This must come before `close`, which would replace the reason.
         if let Some(end) = self.connection.close_reason() {
             let (to, from) = (self.connection.remote_address(), self.connection.local_ip());
-            return self.shared.setback(&end, &self.peer, to, from).text(peer);
+            return self.shared.setback(&end, &self.peer, to, from).text(&self.peer.name);
         }
         self.connection.close(SURPLUS, b"no longer needed");
         "ended by this node".to_owned()
@@ -71,15 +66,24 @@ impl Channel {
         }
     }
 
-    /// Forwards datagrams. Returns only if one is invalid.
-    async fn read_datagrams(&self) -> Result<Infallible, FrameError> {
-        while let Ok(bytes) = self.connection.read_datagram().await {
-            let frame = Frame::from_datagram(&bytes)?;
-            if frame.kind != kind::PROBE {
-                self.forward(frame).await;
+    /// Forwards datagrams until the connection ends. Returns the reason if an invalid one has ended
+    /// it. This needs a task of its own, so that a heartbeat does not poll the streams.
+    pub(super) async fn read_datagrams(self) -> Option<String> {
+        loop {
+            match Frame::from_datagram(&self.connection.read_datagram().await.ok()?) {
+                Ok(frame) if frame.kind == kind::PROBE => {}
+                Ok(frame) => self.forward(frame).await,
+                Err(error) => return Some(self.refuse(&error)),
             }
         }
-        std::future::pending().await
+    }
+
+    /// Closes the connection after an invalid frame, and returns the reason.
+    fn refuse(&self, error: &FrameError) -> String {
+        self.peer.keep_out(&error.to_string());
+        let text = format!("{} sent {error}", self.peer.name);
+        self.connection.close(MALFORMED, text.as_bytes());
+        text
     }
 
     /// Sends some datagrams after each write to the stream. The peer acknowledges a second packet

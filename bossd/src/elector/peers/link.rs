@@ -43,8 +43,9 @@ pub(super) struct PeerLink {
     peer: Arc<PeerState>,
     inbox: mpsc::Receiver<CandidateConnection>,
     current: Option<Current>,
-    /// The channels of the current connection and of those that are being drained.
-    channels: JoinSet<(u64, String)>,
+    /// The tasks of the current connection and of those that are being drained. One that ends its
+    /// connection returns its id and the reason.
+    channels: JoinSet<Option<(u64, String)>>,
     waiting: Option<Pending<()>>,
     dialling: Option<Pending<Result<CandidateConnection, Setback>>>,
     backoff: Backoff,
@@ -117,9 +118,9 @@ impl PeerLink {
                 candidate.map_or(LinkEvent::Removed, LinkEvent::Candidate)
             }
             Some(ended) = self.channels.join_next() => match ended {
-                Ok((id, reason)) => LinkEvent::Ended(id, reason),
-                // The channel was aborted when its connection was replaced.
-                Err(_) => LinkEvent::Nothing,
+                Ok(Some((id, reason))) => LinkEvent::Ended(id, reason),
+                // A task is aborted when its connection is replaced.
+                Ok(None) | Err(_) => LinkEvent::Nothing,
             },
             outcome = wait_for(&mut self.dialling) => LinkEvent::Dialled(outcome),
             () = wait_for(&mut self.waiting) => LinkEvent::Dial,
@@ -234,7 +235,9 @@ impl PeerLink {
             peer: Arc::clone(&self.peer),
             shared: Arc::clone(&self.shared),
         };
-        self.channels.spawn(async move { (id, channel.carry(mode).await) });
+        let datagrams = channel.clone();
+        self.channels.spawn(async move { Some((id, channel.carry(mode).await)) });
+        self.channels.spawn(async move { Some((id, datagrams.read_datagrams().await?)) });
     }
 
     async fn ended(&mut self, id: u64, reason: String) {

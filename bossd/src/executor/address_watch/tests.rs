@@ -165,6 +165,22 @@ fn a_check_of_an_earlier_stage_does_not_delay_the_next_one() {
 }
 
 #[test]
+fn an_idle_node_relies_on_the_kernel_and_a_boss_does_not() {
+    for (stage, pause) in [(NodeStage::Idle(3), WHILE_IDLE), (NodeStage::Acts(4), EVERY)] {
+        let mut addresses = watch();
+        // Other tests may change the interfaces of this host.
+        let silent = std::os::unix::net::UnixDatagram::unbound().expect("a socket");
+        addresses.events = AddressEvents(Some(silent.into()));
+        while addresses.before.is_none() && addresses.reign.is_none() {
+            assert_eq!(addresses.look(at(1), stage), None);
+            std::thread::yield_now();
+        }
+        assert!(!addresses.check.is_due(at(0).plus(pause)), "{stage:?}");
+        assert!(addresses.check.is_due(at(1).plus(pause)), "{stage:?}");
+    }
+}
+
+#[test]
 fn addresses_for_a_time_are_told_from_those_that_stay() {
     let text = "fd050000000000000000000000000100 02 40 00 82     eth0\n\
                 fd050000000000000000000000000101 02 40 00 00     eth0\n\

@@ -16,7 +16,7 @@ use super::handle::{WorkerOrders, WorkerProcess};
 use super::messages::{FromWorker, ToWorker};
 use super::orphans::end_orphans;
 use super::store_program::PROGRAM;
-use super::{MARK, pause};
+use super::{MARK, Rest, pause};
 use crate::clock;
 use crate::config::{self, CheckKind, Config, Sources};
 use crate::executor::runner::survivors::Survivors;
@@ -237,7 +237,7 @@ impl WorkerLife {
     /// Passes on what the worker says, and the changes of its job.
     async fn attend(&mut self, worker: &mut WorkerProcess) -> WorkerEnd {
         let mut silent = 0;
-        let mut stable = pin!(pause(STABLE));
+        let (mut stable, rest) = (pin!(pause(STABLE)), Rest::new());
         loop {
             tokio::select! {
                 biased;
@@ -257,7 +257,7 @@ impl WorkerLife {
                     let Some(job) = job.filter(|_| changed.is_ok()) else { return WorkerEnd::Idle };
                     worker.to.send(job.message());
                 }
-                () = pause(self.turn) => {
+                () = rest.take(self.turn) => {
                     silent += 1;
                     self.turn_passes();
                     if silent == TURNS {

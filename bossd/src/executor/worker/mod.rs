@@ -23,6 +23,8 @@ use std::time::Duration;
 
 use election::Span;
 
+use crate::clock::{self, AlarmTimer};
+
 /// The hidden option of bossd.
 const OPTION: &str = "--worker";
 
@@ -39,10 +41,23 @@ async fn pause(span: Span) {
     tokio::time::sleep(Duration::from_nanos(span.as_nanos())).await;
 }
 
-/// Waits for `span` between two turns of work that repeats. Tokio's timer, which [`pause`] uses, wakes
-/// the thread twice if it is 64 ms or more away.
-async fn rest(span: Span) {
-    if crate::clock::pause(span).await.is_err() {
+/// The timer for the waits between the turns of work that repeats. Tokio's timer, which [`pause`] uses,
+/// wakes the thread twice if it is 64 ms or more away. It serves only if no descriptor is left.
+struct Rest(Option<AlarmTimer>);
+
+impl Rest {
+    fn new() -> Self {
+        Self(AlarmTimer::new().ok())
+    }
+
+    /// Waits for `span`. Only one wait can be in progress.
+    async fn take(&self, span: Span) {
+        if let Some(alarm) = &self.0
+            && alarm.set(clock::now().plus(span)).is_ok()
+            && alarm.fired().await.is_ok()
+        {
+            return;
+        }
         pause(span).await;
     }
 }
@@ -55,8 +70,13 @@ mod tests {
     #[test]
     fn a_rest_wakes_the_thread_once() {
         alone(|| {
-            let waits = waits(rest(Span::from_millis(200)));
-            assert!(waits <= 1, "{waits}");
+            let waits = waits(async {
+                let rest = Rest::new();
+                for _ in 0..2 {
+                    rest.take(Span::from_millis(200)).await;
+                }
+            });
+            assert!(waits <= 2, "{waits}");
         });
     }
 }

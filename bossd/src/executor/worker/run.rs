@@ -15,7 +15,7 @@ use tokio::task::LocalSet;
 use tracing::{Level, error, info};
 
 use super::messages::{FromWorker, ToWorker};
-use super::{checks, rest, score, store_program, tasks};
+use super::{Rest, checks, score, store_program, tasks};
 use crate::config::{self, Config};
 use crate::executor::runner::gate::give_up_oom_score;
 use crate::executor::runner::tree::{Spared, become_subreaper, kill_leftovers, reap_adopted};
@@ -89,7 +89,8 @@ async fn serve() -> io::Result<()> {
     let spared = Spared::default();
     let mut works = works(&news, &spared);
     tokio::task::spawn_local(memory::keep_giving_back());
-    let mut beat = pin!(rest(Span::ZERO));
+    let rest = Rest::new();
+    let mut beat = pin!(rest.take(Span::ZERO));
     loop {
         tokio::select! {
             biased;
@@ -104,7 +105,7 @@ async fn serve() -> io::Result<()> {
                 }
             }
             () = &mut beat => {
-                beat.set(rest(BEAT));
+                beat.set(rest.take(BEAT));
                 to.send_if_idle(FromWorker::Alive);
                 reap_adopted(&spared);
             }

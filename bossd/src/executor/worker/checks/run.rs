@@ -5,7 +5,7 @@ use election::{Moment, Span};
 use tokio::sync::watch;
 
 use super::super::program::{self, Interruption, Run, WorkerProgram};
-use super::super::{pause, rest};
+use super::super::{Rest, pause};
 use super::{CheckReporter, Look, stopped};
 use crate::clock;
 use crate::config::{CheckConfig, Config};
@@ -36,6 +36,7 @@ pub(super) async fn repeat(
 ) {
     // Processes of the last run that the kernel holds. More of them would not help.
     let mut held: Vec<Watched> = Vec::new();
+    let rest = Rest::new();
     loop {
         let begun = clock::now();
         held = still_there(held).await;
@@ -59,7 +60,7 @@ pub(super) async fn repeat(
         reporter.take(look);
         tokio::select! {
             () = stopped(&mut stop) => return,
-            () = rest(until_next(begun, check.interval, clock::now())) => {}
+            () = rest.take(until_next(begun, check.interval, clock::now())) => {}
         }
     }
 }
