@@ -299,10 +299,15 @@ pub(crate) fn notes(member: &Member) -> Vec<String> {
     notes
 }
 
+/// Returns the address of a member. An observer that is not a member has none: its port is 0.
+pub fn address(member: &Member) -> Option<&str> {
+    Some(member.address.as_str()).filter(|it| member.store.is_some() || !it.ends_with(":0"))
+}
+
 /// Returns the role of a member, as far as the node that replied knows it.
 fn standing(status: &Status, member: &Member) -> &'static str {
     if let Some(store) = &member.store {
-        return match (member.connected, store.in_use) {
+        return match (member.connected && status.reads_store(), store.in_use) {
             (false, _) => "unknown",
             (true, false) => "not needed",
             (true, true) => "in use",

@@ -218,6 +218,12 @@ impl Status {
         self.members.iter().find(|member| member.name == name)
     }
 
+    /// Returns whether the node that answers reads the record in a store, if there is one. The others
+    /// only hear whether it has a vote.
+    pub fn reads_store(&self) -> bool {
+        self.member(&self.node).is_some_and(|me| me.voter || me.returns_as.is_some())
+    }
+
     /// Returns the error for a name that no member has.
     pub fn no_member(&self, name: &str) -> String {
         if self.observers.names.iter().any(|observer| observer == name) {

@@ -5,13 +5,14 @@ use control::model::{Discovery, Member, Status, StorePromise};
 use super::health::{addresses, checks};
 use super::hooks::runner;
 use super::page::{Page, duration, round_trip, wall_clock};
-use super::{cluster, kind, link, notes, roles, standing, this_node};
+use super::{address, cluster, kind, link, notes, roles, standing, this_node};
 
 /// Formats the details of one member, and the posture of the cluster.
 pub fn member(status: &Status, member: &Member, colour: bool) -> String {
     let mut page = Page::new(colour);
     page.item("cluster", &cluster(status));
-    page.item("member", &format!("{} at {}", member.name, member.address));
+    let at = address(member).map(|address| format!(" at {address}")).unwrap_or_default();
+    page.item("member", &format!("{}{at}", member.name));
     let votes = if member.voter { "votes" } else { "does not vote" };
     let life = member.incarnation.as_deref().unwrap_or("not yet known");
     page.item(
@@ -25,7 +26,9 @@ pub fn member(status: &Status, member: &Member, colour: bool) -> String {
     page.item("standing", standing(status, member));
     let rtt = member.rtt_us.map(|us| format!(", round trip {}", round_trip(us)));
     page.item("link", &format!("{}{}", link(status, member), rtt.unwrap_or_default()));
-    store(member, &mut page);
+    if status.reads_store() {
+        store(member, &mut page);
+    }
     roles::of(member, &mut page);
     if member.name == status.node {
         page.item("node", &this_node(status));

@@ -32,7 +32,7 @@ fn table(members: &[&Member], page: &mut Page) {
         [
             member.name.chars().take(NAME).collect(),
             kind(member.kind).to_owned(),
-            member.address.clone(),
+            super::address(member).map_or_else(unknown, str::to_owned),
             member.since_s.map_or_else(unknown, date),
             member.version.clone().unwrap_or_else(unknown),
             certificate.map_or_else(unknown, |end| format!("until {}", date(end))),

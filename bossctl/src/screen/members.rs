@@ -36,8 +36,8 @@ pub(crate) enum State {
     Left,
     /// It is not connected for another reason.
     Lost,
-    /// It is a record in a store that answers. Says whether the leader needs it now.
-    Store(bool),
+    /// It is a record in a store that answers. Says whether the leader needs it now, if that is known.
+    Store(Option<bool>),
     /// It is not the boss: its part in the election.
     Votes(Standing),
     /// The phase that the node reports, or the boss has.
@@ -87,7 +87,7 @@ pub(crate) fn row(status: &Status, member: &Member) -> Row {
 
 fn state(status: &Status, member: &Member) -> State {
     if let Some(store) = member.store.as_ref().filter(|_| member.connected) {
-        return State::Store(store.in_use);
+        return State::Store(status.reads_store().then_some(store.in_use));
     }
     let boss = status.boss.as_ref().filter(|boss| boss.node == member.name);
     match boss {
@@ -277,8 +277,9 @@ fn state_cell(row: &Row, paint: Paint) -> (String, Style) {
         State::Ended => ("ended", paint.bad()),
         State::Left => ("left", Style::new()),
         State::Lost => ("lost", paint.bad()),
-        State::Store(false) => ("at rest", Style::new()),
-        State::Store(true) => ("in use", paint.warning()),
+        State::Store(None) => ("answers", Style::new()),
+        State::Store(Some(false)) => ("at rest", Style::new()),
+        State::Store(Some(true)) => ("in use", paint.warning()),
         State::Votes(part) => (standing(part), Style::new()),
         State::Up(Phase::Boss) => ("boss", paint.good()),
         State::Up(Phase::Idle) => ("idle", Style::new()),

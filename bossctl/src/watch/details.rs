@@ -5,7 +5,7 @@ use std::time::Duration;
 use control::model::{Check, CheckState, Member, Presence, Status};
 use control::task::{Task, TaskState};
 
-use crate::render::{notes, span};
+use crate::render::{address, notes, span};
 use crate::screen::members::round_trip;
 use crate::screen::text::time;
 
@@ -64,7 +64,7 @@ fn link(status: &Status, member: &Member) -> String {
         Some(us) => format!("connected, round trip {}", round_trip(us)),
         None => "connected".to_owned(),
     };
-    format!("link to {}: {is}", member.address)
+    address(member).map_or_else(|| is.clone(), |address| format!("link to {address}: {is}"))
 }
 
 fn role(member: &Member) -> Option<String> {

@@ -82,7 +82,7 @@ fn a_store_that_answers_is_at_rest_until_a_leader_needs_it() {
     let mut status = status();
     let gamma = &mut status.members[2];
     (gamma.connected, gamma.store) = (true, Some(StoreStatus::default()));
-    assert_eq!(row(&status, &status.members[2]).state, State::Store(false));
+    assert_eq!(row(&status, &status.members[2]).state, State::Store(Some(false)));
     status.members[2].connected = false;
     assert_eq!(row(&status, &status.members[2]).state, State::Lost);
 }

@@ -15,7 +15,7 @@ use control::model::{HeldOff, Member, Phase, ReportedBoss, Status};
 use election::{Ineligible, Moment, NodeId, Snapshot, Span};
 
 use super::picture::Picture;
-use super::posture::{STALE_AFTER, not_ready, present, still_active};
+use super::posture::{STALE_AFTER, detached, not_ready, present, still_active};
 use super::votes::advice;
 
 /// Explains why the member `name` is boss or is not. Returns `None` if there is no such member.
@@ -114,6 +114,10 @@ impl ExplainedNode<'_> {
             grounds.push(ground(About::Picture, "", Some(false), text));
         }
         grounds.push(self.eligibility());
+        if let Some(alarm) = detached(self.status) {
+            grounds.push(ground(About::Picture, "", Some(false), &alarm.text));
+            return grounds;
+        }
         grounds.extend(self.checks());
         grounds.extend(self.moved(history));
         if let Some(paused) = &self.snapshot.state.paused {

@@ -8,7 +8,7 @@ use control::model::{Quorum, Status};
 use election::{Moment, Span};
 use tracing::{info, warn};
 
-use super::posture::{CertificateEnd, ends, slow_demote};
+use super::posture::{CertificateEnd, detached, ends, slow_demote};
 use crate::journal;
 
 /// A starting cluster has a quorum well before this. If it has none by then, an operator should
@@ -80,6 +80,10 @@ impl Outlook {
 
     /// Returns whether there is a quorum, if that should be logged now.
     fn quorum(&mut self, now: Moment, status: &Status) -> Option<bool> {
+        if detached(status).is_some() {
+            // It has logged that, and cannot count the voters.
+            return None;
+        }
         let is_there = status.quorum.connected >= status.quorum.needed;
         let is_news = match self.quorum {
             Some(logged) => logged != is_there,

@@ -382,8 +382,18 @@ impl Background {
     }
 
     /// Records which boss acts, and returns the current picture.
-    pub fn paint(&mut self, now: Moment, snapshot: Snapshot, links: Vec<LinkStatus>) -> Picture {
+    pub fn paint(
+        &mut self,
+        now: Moment,
+        mut snapshot: Snapshot,
+        links: Vec<LinkStatus>,
+    ) -> Picture {
         self.chronicle.look(now, clock::wall_s(), &snapshot);
+        // A voter forgets a silent leader when it asks for votes. An observer never does that.
+        let me = snapshot.state.members.find(&snapshot.me);
+        if me.is_some_and(|me| !me.kind.votes()) && snapshot.promise_left == Span::ZERO {
+            snapshot.leader.take_if(|leader| *leader != snapshot.me);
+        }
         self.picture(now, snapshot, links)
     }
 

@@ -12,7 +12,7 @@ mod this_node;
 
 use std::collections::BTreeSet;
 
-use control::model::{Level, Posture, Status};
+use control::model::{Alarm, Level, Posture, Status};
 use election::{Moment, Span};
 
 use crate::elector::observers::follow::DETACHED;
@@ -61,6 +61,12 @@ pub fn present(status: &Status, now: Moment) -> Status {
     shown
 }
 
+/// Returns the alarm of an observer that is attached to no member, and so knows nothing of the cluster.
+pub(super) fn detached(status: &Status) -> Option<&Alarm> {
+    let own = format!("{} is {DETACHED}", status.node);
+    status.alarms.iter().find(|alarm| alarm.text.starts_with(&own))
+}
+
 /// Decides whether the cluster is SAFE, DEGRADED or UNSAFE, and collects the reasons.
 #[must_use]
 pub fn judge(status: &Status) -> Posture {
@@ -81,7 +87,7 @@ pub fn judge(status: &Status) -> Posture {
         // This node no longer sees the cluster.
         found.push((Level::Degraded, text));
         found.extend(alarms);
-    } else if let Some(alarm) = status.alarms.iter().find(|it| it.text.contains(DETACHED)) {
+    } else if let Some(alarm) = detached(status) {
         // Neither does this observer. It keeps the last boss for a few seconds.
         let level = if status.boss.is_some() { Level::Degraded } else { Level::Unsafe };
         found.push((level, alarm.text.clone()));

@@ -41,6 +41,12 @@ fn too_slow(timing: &Timing, typical: Span) -> Option<String> {
     })
 }
 
+/// N7: returns whether this node reads the record. Only one that has a vote or waits for it does.
+pub(super) fn is_read(snapshot: &Snapshot) -> bool {
+    let me = snapshot.state.members.find(&snapshot.me);
+    me.is_some_and(|me| me.kind.votes() || me.returns_as.is_some())
+}
+
 /// Completes the entry of the store. Without `facts`, this node does not ask the store, and the
 /// entry has what the leader tells of it.
 pub(super) fn complete(member: &mut Member, facts: Option<&StoreFacts>, snapshot: &Snapshot) {

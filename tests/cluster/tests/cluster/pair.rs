@@ -8,10 +8,11 @@ use std::path::Path;
 
 use bossctl::ca;
 use bossctl::playground::cluster::Plan;
-use control::model::{Member, Standing, Status};
+use control::model::{Kind, Level, Member, Standing, Status};
 use harness::store::{Mood, StoreServer, TIE, is_free, with_record};
 use harness::{Acting, Bed, agreed, until};
 
+use crate::hooks_under_fire::ctl;
 use crate::reloading::reload;
 use crate::steps::{all_say, nobody_acts, renewals, stop_all};
 
@@ -127,6 +128,32 @@ fn the_boss_stays_if_the_link_between_two_servers_is_cut() {
     bed.set_isolated(boss.index, false);
     bed.agree_on(&boss);
     bed.judge(Some(&boss));
+}
+
+#[test]
+fn an_observer_learns_from_the_leader_how_the_store_is() {
+    let store = StoreServer::start();
+    let timing = "profile = \"pair\"".to_owned();
+    let mut plan = Plan { timing, ..harness::plan(&["alpha", "beta", "gamma"]) };
+    plan.members[2].kind = Kind::Observer;
+    let mut bed = Bed::prepare(&with_record(plan, &store.address("web")));
+    with_s3_keys(&bed);
+    // It needs no credentials.
+    fs::remove_file(bed.node(2).dir.join("store.key")).expect("our own file");
+    bed.start_all().expect("started");
+    let boss = ready(&mut bed);
+    all_say(&mut bed, "a safe cluster", |status| status.posture.level == Level::Safe);
+    bed.host_dies(1 - boss.index);
+    all_say(&mut bed, "a quorum with the store", |status| {
+        status.quorum.connected == 2 && status.posture.level == Level::Degraded
+    });
+    let explained = bed.client(2).explanation(None).expect("explained");
+    let prospect = explained["if_lost"].as_str().expect("a text");
+    assert!(prospect.ends_with("ask a server with a vote"), "{prospect}");
+    let (_, shown) = ctl(&bed, 2, &["status"]);
+    assert!(shown.contains(TIE) && !shown.contains("not needed"), "{shown}");
+    bed.host_dies(boss.index);
+    all_say(&mut bed, "no leader", |status| status.members.iter().all(|it| !it.leader));
 }
 
 #[test]

@@ -48,8 +48,11 @@ impl Following {
     pub fn note(&self) -> Option<String> {
         let shown = self.lock().clone();
         let to = shown.to.join(" and ");
-        (!to.is_empty())
-            .then(|| format!("this server is not a member: as an observer, it is attached to {to}"))
+        let trouble = shown.trouble.filter(|_| shown.to.len() == 1);
+        let only = trouble.map(|why| format!(", but not to {why}")).unwrap_or_default();
+        (!to.is_empty()).then(|| {
+            format!("this server is not a member: as an observer, it is attached to {to}{only}")
+        })
     }
 
     /// Returns the problem if this observer is attached to no member.

@@ -29,7 +29,7 @@ pub(super) fn conflict(change: &MemberChange, state: &ClusterState) -> Option<Re
             state.members.store().filter(|_| kind.votes() && others >= 2).map(|(store, _)| {
                 format!(
                     "{store} is a record in a store, which is the third vote of two servers: add {node} as \
-                     an observer, or remove {store} first and use a witness on any machine"
+                     an observer, or first run `bossctl member remove {store}`; see boss-witness(7)"
                 )
             })
         }
@@ -46,8 +46,8 @@ fn new_store(node: &NodeId, kind: Kind, state: &ClusterState) -> Option<String> 
         Some(no_server(node))
     } else if kind.votes() && servers != 2 {
         Some(format!(
-            "a record in a store is the third vote of two servers, but {servers} have a vote here: use a \
-             witness on any machine"
+            "a record in a store is the third vote of two servers, but {servers} have a vote here: first \
+             add or remove servers, or use a witness on any machine"
         ))
     } else if lease > LONGEST_LEASE {
         Some(format!(

@@ -4,6 +4,8 @@ use control::model::Member;
 use election::{Timing, WhenAllFail};
 
 use super::{ExplainedNode, store_grounds};
+use crate::elector::view::posture::detached;
+use crate::elector::view::store_status;
 
 pub(super) fn if_lost(about: &ExplainedNode<'_>) -> String {
     let status = about.status;
@@ -13,8 +15,18 @@ pub(super) fn if_lost(about: &ExplainedNode<'_>) -> String {
         Some(boss) => format!("if {boss} died now"),
         None => "as things are".to_owned(),
     };
+    if detached(status).is_some() {
+        return format!("{} cannot tell what happens next: ask a member", status.node);
+    }
     if about.snapshot.state.paused.is_some() {
         return format!("{if_it_died}, no node would become boss: the cluster is paused");
+    }
+    if let Some((tie, _)) = store_status::of(status).filter(|_| !status.reads_store()) {
+        return format!(
+            "{if_it_died}, the next boss depends on {}, which {} does not read: ask a server with a \
+             vote",
+            tie.name, status.node
+        );
     }
     if let Some(text) = boss.and_then(|boss| store_grounds::prospect(about, boss)) {
         return format!("{if_it_died}, {text}");

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use control::history::{Entry, MemberEvent};
-use control::model::{CheckState, Member};
+use control::model::{Check, CheckState, Member};
 use election::Cause;
 
 use super::MemberLog;
@@ -23,7 +23,7 @@ impl MemberLog {
     pub fn new_checks(&self, at_s: u64, members: &[Member]) -> Vec<MemberEvent> {
         let all = members.iter().flat_map(|it| it.checks.iter().map(move |check| (it, check)));
         let news = all.filter_map(|(member, check)| {
-            let name = format!("check {} of {}", check.name, member.name);
+            let name = name_of(check, member);
             let mut changes = self.0.values().rev().filter(|it| it.member == member.name);
             let latest = changes.find(|it| subject(it) == Some(name.as_str()));
             let fails = latest.is_some_and(|it| it.event == ILL);
@@ -35,7 +35,29 @@ impl MemberLog {
             let (member, event) = (member.name.clone(), event.to_owned());
             Some(MemberEvent { at_s, member, event, text: format!("{name} {outcome}") })
         });
-        news.collect()
+        news.chain(members.iter().flat_map(|member| self.removed_checks(at_s, member))).collect()
+    }
+
+    /// Ends the failures of the checks that a member does not have any more.
+    fn removed_checks(&self, at_s: u64, member: &Member) -> Vec<MemberEvent> {
+        // Each report has the number of hooks. Without one, the checks are unknown.
+        if member.hooks.is_none() {
+            return Vec::new();
+        }
+        let changes = self.0.values().filter(|it| it.member == member.name);
+        let mut latest: BTreeMap<_, _> =
+            changes.filter_map(|it| Some((subject(it)?, it.event.as_str()))).collect();
+        for check in &member.checks {
+            latest.remove(name_of(check, member).as_str());
+        }
+        let removed = latest.into_iter().filter(|(_, event)| *event == ILL);
+        let event = |(name, _)| MemberEvent {
+            at_s,
+            member: member.name.clone(),
+            event: HEALTHY.to_owned(),
+            text: format!("{name} was removed"),
+        };
+        removed.map(event).collect()
     }
 
     /// Names in each handover the check that failed on the previous boss. `entries` has the newest one
@@ -65,6 +87,11 @@ impl MemberLog {
     }
 }
 
+/// Returns the [`subject`] of the changes of a check.
+fn name_of(check: &Check, member: &Member) -> String {
+    format!("check {} of {}", check.name, member.name)
+}
+
 /// Returns which check of which member a change is about: the text up to the name of the member.
 pub(super) fn subject(change: &MemberEvent) -> Option<&str> {
     if ![ILL, HEALTHY].contains(&change.event.as_str()) {
@@ -77,7 +104,7 @@ pub(super) fn subject(change: &MemberEvent) -> Option<&str> {
 
 #[cfg(test)]
 mod tests {
-    use control::model::{Check, Status};
+    use control::model::Status;
 
     use super::*;
 
@@ -129,6 +156,21 @@ mod tests {
         record(&mut other, 2, 200, CheckState::Failing);
         log.learn(200, other.after(200, None));
         assert_eq!(texts(&log).len(), 3);
+    }
+
+    #[test]
+    fn the_failure_of_a_check_ends_when_it_is_removed() {
+        let mut log = MemberLog::default();
+        record(&mut log, 1, 100, CheckState::Failing);
+        let lost = Member { checks: Vec::new(), hooks: None, ..member("alpha", CheckState::Ok) };
+        assert!(log.new_checks(200, std::slice::from_ref(&lost)).is_empty());
+        let without = [Member { hooks: Some(1), ..lost }];
+        for change in log.new_checks(200, &without) {
+            log.record(1, change);
+        }
+        assert_eq!(log.tell()[0].text, "check interface eth0 of alpha was removed");
+        assert!(log.new_checks(201, &without).is_empty(), "recorded once");
+        assert_eq!(log.failed_check("alpha", 300), None);
     }
 
     #[test]

@@ -19,7 +19,7 @@ use crate::elector::peers::presence::MOST_TROUBLES;
 use crate::elector::view::chronicle::cause;
 use crate::elector::view::versions::{versions, without_store};
 use crate::elector::view::votes::about_number;
-use crate::elector::view::{posture, roles};
+use crate::elector::view::{posture, roles, store_status};
 use crate::hooks::target::is_target;
 use crate::ipc::{Part, transition_id};
 use crate::tls::identity;
@@ -221,8 +221,11 @@ impl Background {
         ];
         // Without the copy, cluster.toml matters after the loss of the state directory.
         let is_old = || self.file_differs(snapshot).iter().any(|key| is_of_members(key));
-        let troubles = self.troubles.iter();
-        let troubles = troubles.filter(|(part, _)| **part != Part::SettingsCopy || is_old());
+        let troubles = self.troubles.iter().filter(|(part, _)| match part {
+            Part::SettingsCopy => is_old(),
+            Part::Store => store_status::is_read(snapshot),
+            _ => true,
+        });
         let troubles = troubles.map(|(_, text)| (Degraded, Some(text.clone())));
         let told = known.into_iter().chain(troubles).chain(self.discovery_troubles());
         let told = told.filter_map(|(level, text)| Some((level, text?)));

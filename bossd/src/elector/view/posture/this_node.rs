@@ -7,7 +7,7 @@ use election::Span;
 
 use super::certificate::files_unused;
 use super::store_findings;
-use crate::config::is_of_members;
+use crate::config::{is_of_members, is_order};
 
 /// Returns the problems of the node that answers, except its alarms. The other members receive them
 /// too.
@@ -101,7 +101,8 @@ pub fn slow_demote(node: &str, demotes: &[DemoteTime], room_ms: u64) -> Option<S
 /// normal after members have changed, and the file can stay as it is.
 #[must_use]
 pub(super) fn other_members(status: &Status) -> Option<String> {
-    let keys = differing(status, is_of_members)?;
+    // The order is no key that an operator could correct.
+    let keys = differing(status, |key| is_of_members(key) && !is_order(key))?;
     let node = &status.node;
     Some(format!(
         "cluster.toml of {node} differs from the cluster in {keys}; the cluster's members apply"

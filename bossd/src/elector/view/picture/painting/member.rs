@@ -125,7 +125,8 @@ impl Background {
             store: None,
         };
         if member.address.is_store() {
-            store_status::complete(&mut shown, self.store.as_ref(), snapshot);
+            let facts = self.store.as_ref().filter(|_| store_status::is_read(snapshot));
+            store_status::complete(&mut shown, facts, snapshot);
         }
         shown
     }
