@@ -144,6 +144,7 @@ mod tests {
     use crate::hard_state::HardState;
     use crate::id::{ClusterId, Epoch, Incarnation, NodeId};
     use crate::members::Address;
+    use crate::message::{Envelope, Message};
     use crate::moment::Span;
     use crate::node::InitialState;
     use crate::status::Standing;
@@ -205,6 +206,34 @@ mod tests {
         node.handle_command(now, 1, anew).expect("it cannot ask for votes before");
         let alpha = node.state().members.find(&NodeId::new("alpha")).expect("the only member");
         assert_eq!(alpha.incarnation, Some(Incarnation(1)));
+    }
+
+    #[test]
+    fn only_a_node_that_is_no_member_follows_voters_that_have_nothing_in_common_with_its_own() {
+        let led_by = |leader: &str, term| {
+            let mut state = unborn(&["alpha", leader]);
+            let members = state.members.iter().map(|(name, member)| {
+                let kind = if name.as_str() == leader { Kind::Voter } else { Kind::Observer };
+                (name.clone(), Member { kind, ..member.clone() })
+            });
+            state.members = Members::new(members.collect::<Vec<_>>()).expect("valid");
+            let version = Version { term: Term(term), index: 5 };
+            ClusterState { version, claim: Claim::None, ..state }
+        };
+        let now = Moment::default();
+        let mut node = start(now, led_by("beta", 3));
+        let publish = Envelope {
+            cluster: ClusterId(1),
+            from: NodeId::new("delta"),
+            incarnation: Incarnation(2),
+            term: Term(8),
+            message: Message::Publish { state: led_by("delta", 8).into() },
+        };
+        node.handle_message(now, &publish);
+        assert_eq!(node.state().version.term, Term(3));
+        node.follow_only();
+        node.handle_message(now, &publish);
+        assert_eq!(node.state().version.term, Term(8));
     }
 
     #[test]

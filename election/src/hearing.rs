@@ -11,7 +11,21 @@ use crate::note::Note;
 /// T0: no cluster gets this far ahead by counting terms.
 pub(crate) const CORRUPT_TERM_DISTANCE: u64 = 1 << 32;
 
+/// Which list of members has this node.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
+pub(crate) enum Listed {
+    InCluster,
+    /// See [`Node::follow_only`].
+    InOwnCopy,
+}
+
 impl Node {
+    /// Says that this node is no member, and an observer only in its own copy of the cluster state.
+    /// It never votes, so that copy protects nothing, and any newer one can replace it.
+    pub fn follow_only(&mut self) {
+        self.listed = Listed::InOwnCopy;
+    }
+
     /// Returns whether a message counts. It must come from this cluster, and from the known
     /// incarnation of a member.
     pub(crate) fn listens_to(&mut self, env: &Envelope) -> bool {
@@ -77,9 +91,10 @@ impl Node {
         }
         match &env.message {
             Message::Publish { state } => {
+                let is_no_member = self.listed == Listed::InOwnCopy;
                 state.version > mine.version
                     && state.knows(&env.from, env.incarnation)
-                    && (mine.is_unborn() || is_same_cluster(mine, state))
+                    && (mine.is_unborn() || is_no_member || is_same_cluster(mine, state))
             }
             Message::PreVote { version, .. } | Message::Vote { version, .. } => {
                 *version > mine.version

@@ -83,6 +83,7 @@ impl Node {
             leaving: _,
             left: _,
             founds: _,
+            listed: _,
             retry_write_at,
             followed: _,
             leader_phase: _,

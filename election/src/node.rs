@@ -10,6 +10,7 @@ use crate::executor_reports::ExecutorView;
 use crate::follower::Campaign;
 use crate::handover::Trial;
 use crate::hard_state::HardState;
+use crate::hearing::Listed;
 use crate::id::{ClusterId, Epoch, Incarnation, NodeId, Term};
 use crate::jitter::Jitter;
 use crate::leader::Leader;
@@ -68,9 +69,9 @@ pub(crate) struct Peer {
 /// # Methods
 ///
 /// * [`Node::start`] creates a node from the content of its state directory.
-/// * Three methods configure it: [`Node::take_roles`] lets it have a role,
-///   [`Node::wait_for_others`] delays its first campaign, and [`Node::set_founds`] allows or forbids
-///   it to found a cluster.
+/// * Four methods configure it: [`Node::take_roles`] lets it have a role,
+///   [`Node::wait_for_others`] delays its first campaign, [`Node::set_founds`] allows or forbids
+///   it to found a cluster, and [`Node::follow_only`] says that it is no member.
 /// * `handle_*` methods take an input: a message, the passing of time, a new or lost connection, a
 ///   report of the executor, the result of a write, or a command. Read both clocks after the input
 ///   was received, and pass them as `now`.
@@ -126,6 +127,7 @@ pub struct Node {
     pub(crate) left: bool,
     /// M8: whether this node may help to found a cluster.
     pub(crate) founds: bool,
+    pub(crate) listed: Listed,
     pub(crate) retry_write_at: Option<Moment>,
     pub(crate) followed: Option<(NodeId, Epoch)>,
     /// The sender, phase and epoch of the last accepted heartbeat.
@@ -206,6 +208,7 @@ impl Node {
             leaving: false,
             left: false,
             founds: true,
+            listed: Listed::InCluster,
             retry_write_at: None,
             followed: None,
             leader_phase: None,

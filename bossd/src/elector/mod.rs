@@ -290,6 +290,9 @@ fn assemble(
     );
     node.wait_for_others(clock::now().plus(OTHERS_CONNECT));
     node.set_founds(lost_state.is_none());
+    if config.node.attach == Attach::Follows {
+        node.follow_only();
+    }
     if !config.node.shadow {
         node.take_roles(start.role.map(Epoch));
     }
