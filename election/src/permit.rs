@@ -198,6 +198,13 @@ impl Executor {
         }
     }
 
+    /// X7: begins the retries of a failed demote anew, without a pause. One that runs is the first.
+    pub fn retry_anew(&mut self, now: Moment) {
+        if let Work::Stuck(retry) = &mut self.work {
+            (retry.failed, retry.next) = (0, retry.next.map(|_| now));
+        }
+    }
+
     /// X7: an operator declares that no effect of `epoch` is active. This counts only after the demote
     /// of that epoch has failed. The shell may read a declaration so late that another one has failed.
     pub fn handle_let_go_by_hand(&mut self, epoch: Epoch) {

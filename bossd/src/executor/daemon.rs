@@ -336,7 +336,7 @@ impl Daemon {
             self.transitions.start_messages(now);
         }
         self.look_after_elector(now);
-        if let Stopping::Asked { until } = self.stopping
+        if let Stopping::Asked { until, .. } = self.stopping
             && until.over_when_either(now)
         {
             warn!(

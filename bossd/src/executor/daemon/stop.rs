@@ -19,6 +19,8 @@ pub(super) enum Stopping {
     /// The elector was told to stop, and has until then.
     Asked {
         until: Moment,
+        /// A demote had failed before. The elector votes during one more attempt.
+        was_stuck: bool,
     },
     /// The elector has ended and no other is started. The process ends once nothing is active.
     Demoting {
@@ -38,14 +40,18 @@ impl Daemon {
     pub(super) fn handle_terminate(&mut self, now: Moment) {
         // X7: no start follows a stop.
         self.after_failure = AfterFailure::retry_unless(self.stopping != Stopping::No);
+        if self.stopping == Stopping::No {
+            self.machine.borrow_mut().retry_anew(now);
+        }
         match (self.stopping, &self.elector) {
             // An elector that does not serve yet has nothing to hand over.
-            (Stopping::No, Some(elector)) if self.serving && !self.machine.borrow().is_stuck() => {
+            (Stopping::No, Some(elector)) if self.serving => {
                 info!(message_id = journal::STOPPING, "stopping: demoting and handing over");
                 systemd::stopping();
                 elector.to.send(ToElector::Leave);
                 let until = now.plus(self.environment.config.hooks.timeout).plus(LEAVE);
-                self.stopping = Stopping::Asked { until };
+                let was_stuck = self.machine.borrow().is_stuck();
+                self.stopping = Stopping::Asked { until, was_stuck };
             }
             (Stopping::No | Stopping::Asked { .. }, _) => {
                 info!(message_id = journal::STOPPING, "stopping at once");
@@ -68,6 +74,10 @@ impl Daemon {
     /// demote has failed ([`AfterFailure`]), the process ends without them; the next start finds
     /// "acting" and tries again.
     pub(super) fn end_if_due(&mut self) {
+        let was_stuck = matches!(self.stopping, Stopping::Asked { was_stuck: true, .. });
+        if was_stuck && self.machine.borrow().has_retried() {
+            self.stop_at_once();
+        }
         if self.elector.is_some() || self.reaping.is_some() {
             return;
         }

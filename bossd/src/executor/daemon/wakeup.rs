@@ -68,7 +68,7 @@ impl Daemon {
     /// Returns when the timer has to fire next.
     pub(super) fn wake(&self) -> Moment {
         let stop = match self.stopping {
-            Stopping::Asked { until } => Some(until),
+            Stopping::Asked { until, .. } => Some(until),
             _ => None,
         };
         // A restart that waits for the machine to become idle is triggered by that event, not by

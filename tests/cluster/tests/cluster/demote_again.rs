@@ -4,7 +4,7 @@ use std::fs::{self, OpenOptions};
 use std::io::Write;
 use std::os::unix::process::ExitStatusExt;
 
-use harness::{Acting, Bed, Seen, boot_ns, bossd};
+use harness::{Acting, Bed, Seen, boot_ns, bossd, until};
 use nix::sys::signal::{Signal, kill};
 
 use crate::hooks_under_fire::{does, jobs, wrote};
@@ -312,7 +312,13 @@ fn a_slow_demote_gets_its_time_in_the_clean_up_of_an_operator() {
 fn a_slow_demote_gets_its_time_in_a_stop() {
     let mut bed = with_slow_demote();
     let boss = bed.boss();
+    does(&bed, boss.index, "demote", "echo x >>\"$d/tries\"; exit 1\n");
     fails_to_let_go(&mut bed, &boss);
+    // Retries that have failed before the stop do not count.
+    let before = wrote(&bed, boss.index, "tries").len();
+    until("two retries", || (wrote(&bed, boss.index, "tries").len() > before + 1).then_some(()));
+    does(&bed, boss.index, "demote", "echo x >\"$d/slow\"; sleep 3\n");
+    until("a slow retry", || wrote(&bed, boss.index, "slow").pop());
     bed.node(boss.index).stop();
     let ended = bed.gone(boss.index);
     assert_eq!(ended.and_then(|it| it.code()), Some(0));
