@@ -18,7 +18,7 @@ use crate::render::plain;
 
 /// The delay before the next attempt to connect to the daemon.
 const AGAIN: Duration = Duration::from_millis(100);
-/// The maximum age of a status. The daemon renews its status ten times a second.
+/// The maximum age of a status. The daemon renews its status several times a second.
 const FRESH_MS: u64 = 2_000;
 
 /// The conditions of `bossctl wait`.

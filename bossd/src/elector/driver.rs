@@ -53,7 +53,7 @@ use crate::{journal, sysexits};
 
 /// An event updates the status if it is older than this, so that its times are accurate.
 const PICTURE: Span = Span::from_millis(100);
-/// The same while there is a boss.
+/// The same on a follower while there is a boss.
 const QUIET_PICTURE: Span = Span::from_millis(200);
 /// While there is a boss, the loop turns at least this often, for the status and the standing duties.
 /// This is longer than most heartbeats, which do that too: so a follower wakes up only for them.

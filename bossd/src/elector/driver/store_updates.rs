@@ -9,6 +9,7 @@ use crate::config::Attach;
 use crate::elector::peers::Peers;
 use crate::elector::store::StoreNews;
 use crate::elector::view::picture::Background;
+use crate::elector::view::store_status;
 use crate::ipc::Part;
 use crate::ipc::store::StoreFiles;
 use crate::state::record::RecordText;
@@ -41,6 +42,9 @@ impl Driver {
     /// Has the store checked if it is time for that.
     pub(in crate::elector) fn check_store(&mut self, now: Moment) {
         let (node, me) = (&self.node, self.background.me());
+        if !store_status::is_read_by(me, node.state()) {
+            return;
+        }
         let is_here = |name: &NodeId| name == me || node.is_connected(name);
         let all_are_here = || {
             let mut servers =

@@ -115,13 +115,8 @@ impl Fitness {
         (self.verdict, self.is_busy) = (verdict, false);
     }
 
-    /// Handles the end of a check. `votes`: this server needs the store, unlike hundreds of observers.
-    pub(super) fn checked(
-        &mut self,
-        now: Moment,
-        result: Result<FitnessResult, NoVerdict>,
-        votes: bool,
-    ) {
+    /// Handles the end of a check.
+    pub(super) fn checked(&mut self, now: Moment, result: Result<FitnessResult, NoVerdict>) {
         self.is_busy = false;
         let pause = match result {
             Ok(verdict) => {
@@ -131,9 +126,7 @@ impl Fitness {
             }
             Err(no_verdict) => {
                 let (why, longest) = match no_verdict {
-                    NoVerdict::Unreachable(why) if votes && !self.is_good() => {
-                        (why, WHILE_UNREACHABLE)
-                    }
+                    NoVerdict::Unreachable(why) if !self.is_good() => (why, WHILE_UNREACHABLE),
                     NoVerdict::Unreachable(why) | NoVerdict::Interrupted(why) => {
                         (why, LONGEST_PAUSE)
                     }
@@ -238,15 +231,15 @@ mod tests {
         fitness.recalled(None);
         assert!(fitness.begins(at(1), NOW_S, || false), "this server may be alone");
         assert!(!fitness.begins(at(1), NOW_S, || true), "a check runs");
-        fitness.checked(at(2), no_answer(), true);
+        fitness.checked(at(2), no_answer());
         assert_eq!(fitness.trouble(), Some("no answer"));
         assert!(!fitness.begins(at(6), NOW_S, || true));
         assert!(fitness.begins(at(7), NOW_S, || true));
-        fitness.checked(at(8), no_answer(), true);
+        fitness.checked(at(8), no_answer());
         assert!(!fitness.begins(at(17), NOW_S, || true), "the pause doubles");
         fitness.files_changed();
         assert!(fitness.begins(at(17), NOW_S, || true));
-        fitness.checked(at(18), Ok(verdict(NOW_S, None)), true);
+        fitness.checked(at(18), Ok(verdict(NOW_S, None)));
         assert!(fitness.is_good() && fitness.trouble().is_none());
     }
 
@@ -254,12 +247,10 @@ mod tests {
     fn a_store_that_was_away_for_long_is_checked_soon_after_its_return() {
         let mut fitness = Fitness::new();
         for _ in 0..20 {
-            fitness.checked(at(0), Err(NoVerdict::Interrupted("429".to_owned())), true);
+            fitness.checked(at(0), Err(NoVerdict::Interrupted("429".to_owned())));
         }
         assert!(!fitness.begins(at(3_000), NOW_S, || true), "each attempt costs many requests");
-        fitness.checked(at(0), no_answer(), false);
-        assert!(!fitness.begins(at(3_000), NOW_S, || true), "an observer can wait");
-        fitness.checked(at(0), no_answer(), true);
+        fitness.checked(at(0), no_answer());
         assert!(fitness.begins(at(20), NOW_S, || true));
     }
 
@@ -271,10 +262,10 @@ mod tests {
         assert!(!fitness.begins(at(1), NOW_S + WEEK - 1, || true));
         assert!(!fitness.begins(at(1), NOW_S + WEEK, || false), "its vote is needed");
         assert!(fitness.begins(at(1), NOW_S + WEEK, || true));
-        fitness.checked(at(2), no_answer(), true);
+        fitness.checked(at(2), no_answer());
         assert!(fitness.is_good(), "it has not failed");
         assert!(fitness.begins(at(60), NOW_S + WEEK, || true));
-        fitness.checked(at(61), Ok(verdict(NOW_S + WEEK, Some("two writers have won"))), true);
+        fitness.checked(at(61), Ok(verdict(NOW_S + WEEK, Some("two writers have won"))));
         assert_eq!((fitness.is_good(), fitness.unfit()), (false, Some("two writers have won")));
         assert!(!fitness.begins(at(600), NOW_S + WEEK, || true));
         assert!(fitness.begins(at(661), NOW_S + WEEK, || true), "it may have been mended");

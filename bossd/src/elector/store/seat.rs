@@ -1,6 +1,6 @@
 //! What this server has for one member that is a store. Another address or name gets a new seat.
 
-use election::{Moment, Node, NodeId, Proxy, Snapshot, StoreAnswer, StoreView};
+use election::{Moment, Node, NodeId, Proxy, StoreAnswer, StoreView};
 
 use super::fitness::Fitness;
 use super::report::LoggedState;
@@ -48,12 +48,7 @@ impl Seat {
                 }
             }
             StoreResult::Recalled(verdict) => self.fitness.recalled(verdict),
-            StoreResult::Checked(result) => {
-                let Snapshot { me, state, .. } = node.snapshot(now);
-                let me = state.members.find(&me);
-                let votes = me.is_some_and(|me| me.kind.votes() || me.returns_as.is_some());
-                self.fitness.checked(now, result, votes);
-            }
+            StoreResult::Checked(result) => self.fitness.checked(now, result),
         }
         if !self.fitness.is_good() {
             self.end_proxy(node);

@@ -2,7 +2,7 @@
 //! connection: its answers to this node take their place.
 
 use control::model::{Member, Presence, Status, StorePromise, StoreStatus};
-use election::{Snapshot, Span, StoreView, Timing};
+use election::{ClusterState, NodeId, Snapshot, Span, StoreView, Timing};
 
 /// N7: a record that no leader needs is read every five minutes. The rest is for a slow answer.
 const ANSWERS_WITHIN: Span = Span::from_secs(310);
@@ -41,9 +41,9 @@ fn too_slow(timing: &Timing, typical: Span) -> Option<String> {
     })
 }
 
-/// N7: returns whether this node reads the record. Only one that has a vote or waits for it does.
-pub(super) fn is_read(snapshot: &Snapshot) -> bool {
-    let me = snapshot.state.members.find(&snapshot.me);
+/// N7: returns whether a node reads the record. Only one that has a vote or waits for it does.
+pub(in crate::elector) fn is_read_by(node: &NodeId, state: &ClusterState) -> bool {
+    let me = state.members.find(node);
     me.is_some_and(|me| me.kind.votes() || me.returns_as.is_some())
 }
 
@@ -109,7 +109,7 @@ mod tests {
     use std::sync::Arc;
 
     use control::model::Level;
-    use election::{Address, Kind, Members, Moment, NodeId, PeerView};
+    use election::{Address, Kind, Members, Moment, PeerView};
 
     use super::*;
     use crate::elector::view::explain::tests::{background, snapshot};

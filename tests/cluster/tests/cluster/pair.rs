@@ -143,6 +143,7 @@ fn an_observer_learns_from_the_leader_how_the_store_is() {
     bed.start_all().expect("started");
     let boss = ready(&mut bed);
     all_say(&mut bed, "a safe cluster", |status| status.posture.level == Level::Safe);
+    assert!(!bed.node(2).dir.join("state/store.json").exists(), "it has checked the store");
     bed.host_dies(1 - boss.index);
     all_say(&mut bed, "a quorum with the store", |status| {
         status.quorum.connected == 2 && status.posture.level == Level::Degraded

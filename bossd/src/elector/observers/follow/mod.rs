@@ -201,6 +201,11 @@ impl Follower {
         for other in self.places.set_voters(self.merged.voters().map(|(name, _)| name), []) {
             self.end(&other, Ending::Other, "it has no vote any more").await;
         }
+        let is_of_a_voter =
+            |why: &str| self.merged.voters().any(|(name, _)| why.starts_with(&format!("{name}: ")));
+        if !self.places.is_alone() {
+            self.shown.lock().trouble.take_if(|why| !is_of_a_voter(why));
+        }
     }
 
     async fn attached(&mut self, member: &str, incarnation: u128) {

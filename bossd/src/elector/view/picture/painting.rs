@@ -223,7 +223,7 @@ impl Background {
         let is_old = || self.file_differs(snapshot).iter().any(|key| is_of_members(key));
         let troubles = self.troubles.iter().filter(|(part, _)| match part {
             Part::SettingsCopy => is_old(),
-            Part::Store => store_status::is_read(snapshot),
+            Part::Store => store_status::is_read_by(&snapshot.me, &snapshot.state),
             _ => true,
         });
         let troubles = troubles.map(|(_, text)| (Degraded, Some(text.clone())));

@@ -125,8 +125,7 @@ impl Background {
             store: None,
         };
         if member.address.is_store() {
-            let facts = self.store.as_ref().filter(|_| store_status::is_read(snapshot));
-            store_status::complete(&mut shown, facts, snapshot);
+            store_status::complete(&mut shown, self.store.as_ref(), snapshot);
         }
         shown
     }
