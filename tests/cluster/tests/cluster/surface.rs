@@ -12,7 +12,7 @@ use control::history::History;
 use control::hooks::{Hooks, Plan};
 use control::interface::Resign;
 use harness::clock::boot_ms;
-use harness::{Bed, agreed, bossctl, until};
+use harness::{Bed, bossctl, until};
 use nix::sys::signal::{Signal, kill};
 use serde_json::Value;
 
@@ -179,12 +179,16 @@ fn a_script_with_the_lines_of_the_page_goes_on_where_the_boss_is_and_nowhere_els
     // itself.
     let executor = bed.node(boss.index).executor().expect("it runs");
     kill(executor, Signal::SIGSTOP).expect("stopped");
-    until("the file of the frozen boss is over", || (!goes_on(&files[boss.index])).then_some(()));
-    kill(executor, Signal::SIGCONT).expect("continued");
-    // Its permit may or may not have ended by then.
-    let second = bed.until("a boss whose file says so", |seen| {
-        agreed(seen).filter(|boss| goes_on(&files[boss.index]))
-    });
+    // The kernel kills a frozen executor soon after its permit, and the clean-up may write the file.
+    let left = files[boss.index].with_file_name("left.json");
+    fs::copy(&files[boss.index], &left).expect("copied");
+    until("the file of the frozen boss is over", || (!goes_on(&left)).then_some(()));
+    bed.gone(boss.index);
+    assert!(!goes_on(&files[boss.index]));
+    let second = bed.boss_after(&boss);
+    until("the next boss's file", || goes_on(&files[second.index]).then_some(()));
+    bed.start_node(boss.index).expect("started");
+    bed.agree_on(&second);
     bed.host_dies(second.index);
     until("the file of the dead boss is over", || (!goes_on(&files[second.index])).then_some(()));
     let third = bed.boss_after(&second);
