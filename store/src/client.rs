@@ -97,10 +97,8 @@ impl Client {
             Some(connection) => connection,
             None => self.pool.connect(turn).await?,
         };
-        let response = connection
-            .exchange(request)
-            .await
-            .map_err(|error| Failure::Unknown(format!("no answer from the store: {error}")))?;
+        let response = connection.exchange(request).await;
+        let response = response.map_err(|error| self.pool.no_answer(&error))?;
         self.pool.keep(connection);
         Ok(response)
     }

@@ -93,6 +93,16 @@ impl Pool {
         Err(failure)
     }
 
+    /// Returns the failure for a request without a valid answer. A server that expects TLS sends an
+    /// alert, a text without a length, or nothing.
+    pub(crate) fn no_answer(&self, error: &io::Error) -> Failure {
+        let hint = match self.tls {
+            Some(_) => "",
+            None => "; if it expects encryption, the address needs https://",
+        };
+        Failure::Unknown(format!("no answer from the store: {error}{hint}"))
+    }
+
     fn why_not(&self, address: SocketAddr, error: &io::Error) -> Failure {
         let host = &self.host;
         let inner = error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>());
@@ -104,6 +114,9 @@ impl Pool {
             Some(rustls::Error::AlertReceived(AlertDescription::ProtocolVersion)) => {
                 Failure::Refused(format!("{host} does not support TLS 1.3: enable it there"))
             }
+            Some(rustls::Error::InvalidMessage(_)) => Failure::Unknown(format!(
+                "{host} does not answer with TLS: if it has no encryption, the address needs http://"
+            )),
             _ => Failure::Unknown(format!("cannot connect to {host} at {address}: {error}")),
         }
     }

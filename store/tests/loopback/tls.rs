@@ -1,13 +1,16 @@
 //! Encrypted connections, with a certificate that is known or not.
 
+use std::io::{self, Write};
+use std::net::TcpListener;
 use std::sync::Arc;
+use std::thread;
 
 use rcgen::{CertifiedKey, generate_simple_self_signed};
 use rustls::ServerConfig;
 use rustls_pki_types::PrivateKeyDer;
 use store::{Client, Credentials, Failure, Kind, Place, Store};
 
-use crate::server::{CREDENTIALS, Server};
+use crate::server::{CREDENTIALS, Server, answer};
 
 /// Returns a server for the name `store.example`, and its certificate.
 fn start() -> (Server, String) {
@@ -60,4 +63,26 @@ fn https_needs_the_certificate_of_an_authority() {
     let (server, _) = start();
     let error = client(&server, "").err().unwrap();
     assert!(error.contains("install ca-certificates"), "{error}");
+}
+
+#[tokio::test]
+async fn an_address_with_the_wrong_scheme_names_the_other_one() {
+    let (encrypted, certificate) = start();
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let plain = listener.local_addr().unwrap();
+    thread::spawn(move || {
+        for mut stream in listener.incoming().flatten() {
+            stream.write_all(answer(400, "", "").as_bytes()).unwrap();
+            // The client closes the connection.
+            drop(io::copy(&mut stream, &mut io::sink()));
+        }
+    });
+    let wrong = [(encrypted.address, "http", "https://"), (plain, "https", "http://")];
+    for (address, scheme, hint) in wrong {
+        let place = Place::parse(&format!("s3:{scheme}://{address}/bucket/web")).unwrap();
+        let credentials = Credentials::parse(CREDENTIALS, Kind::S3).unwrap();
+        let client = Client::new(place, Some(credentials), certificate.as_bytes()).unwrap();
+        let Err(Failure::Unknown(why)) = client.read().await else { panic!("it cannot be read") };
+        assert!(why.ends_with(&format!("the address needs {hint}")), "{why}");
+    }
 }
