@@ -87,7 +87,7 @@ fn told(outcome: &Outcome) -> String {
             let _ = writeln!(
                 text,
                 "This server is {identity} already: nothing has changed.\nIf it was removed from the \
-                 cluster, add it again on a member: `bossctl member add {node} ADDRESS`."
+                 cluster or is only attached to it, add it on a member: `bossctl member add {node} ADDRESS`."
             );
         }
         Outcome::Now { identity, kind, address, installed, wanted, .. } => {

@@ -1,7 +1,7 @@
 //! An operator's changes of members: their form on the wire, their checks and their answers. They
 //! wait until every voter knows how members change (PROTOCOL.md 6).
 
-mod store_conflicts;
+pub(in crate::elector) mod store_conflicts;
 
 use std::fmt;
 

@@ -144,6 +144,12 @@ fn an_observer_learns_from_the_leader_how_the_store_is() {
     let boss = ready(&mut bed);
     all_say(&mut bed, "a safe cluster", |status| status.posture.level == Level::Safe);
     assert!(!bed.node(2).dir.join("state/store.json").exists(), "it has checked the store");
+    let authority = bed.dir().join("ca");
+    let create = ["token", "create", "--authority", authority.to_str().expect("plain"), "--for"];
+    let (code, said) = ctl(&bed, boss.index, &[&create[..], &["delta", "--voter"]].concat());
+    assert!(code == Some(1) && said.contains("add delta as an observer"), "{said}");
+    let (code, said) = ctl(&bed, boss.index, &[&create[..], &["delta"]].concat());
+    assert_eq!(code, Some(0), "{said}");
     bed.host_dies(1 - boss.index);
     all_say(&mut bed, "a quorum with the store", |status| {
         status.quorum.connected == 2 && status.posture.level == Level::Degraded
@@ -210,7 +216,7 @@ fn a_store_that_ignores_conditions_gets_no_vote() {
 fn a_deleted_record_gets_a_new_life_by_itself() {
     let (store, mut bed, boss) = start();
     let life = |bed: &Bed, index: usize| {
-        let status = bed.node(index).status().expect("it runs");
+        let status = bed.status_of(index);
         tie(&status).and_then(|tie| tie.incarnation.clone())
     };
     let before = life(&bed, boss.index);

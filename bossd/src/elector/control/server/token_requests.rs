@@ -9,11 +9,14 @@ use control::joining::{CreateToken, CreatedToken, MAX_TOKEN_S, TOKEN_S, TokensRe
 use control::model::Kind;
 use control::varlink::Fault;
 use data_encoding::HEXLOWER_PERMISSIVE;
+use election::NodeId;
 use serde_json::Value;
 
 use super::Connection;
 use crate::clock::wall_s;
 use crate::elector::joining::admission::{is_taken, taken};
+use crate::elector::orders::members::core_kind;
+use crate::elector::orders::members::store_conflicts::third_server;
 use crate::ipc::tokens::{TokenOrder, TokenResult};
 
 impl Connection {
@@ -27,11 +30,15 @@ impl Connection {
 
     /// Accepts a token, if this server has the authority and the name is free.
     pub(super) async fn create_token(&self, asked: CreateToken) -> Result<Value, Fault> {
-        let node = asked.node.clone();
+        let (node, kind) = (asked.node.clone(), asked.kind.unwrap_or(Kind::Observer));
         let (order, until_s) = order(asked)?;
         let picture = self.shared.pictures.borrow().clone();
         if is_taken(&picture, &node) {
             return Err(refused(taken(&picture, &node)));
+        }
+        let state = &picture.snapshot.state;
+        if let Some(why) = third_server(&NodeId::new(&node), core_kind(kind), state) {
+            return Err(refused(why));
         }
         let TokenResult::Created { authority_id } = self.carry_out(order, &node).await? else {
             return Err(refused("the executor has not created the token".to_owned()));

@@ -25,17 +25,26 @@ pub(super) fn conflict(change: &MemberChange, state: &ClusterState) -> Option<Re
             (*kind == Kind::Voter).then(|| no_server(node))
         }
         MemberChange::Add { node, kind, .. } | MemberChange::SetKind { node, kind } => {
-            let others = servers_with_vote(state).filter(|name| *name != node).count();
-            state.members.store().filter(|_| kind.votes() && others >= 2).map(|(store, _)| {
-                format!(
-                    "{store} is a record in a store, which is the third vote of two servers: add {node} as \
-                     an observer, or first run `bossctl member remove {store}`; see boss-witness(7)"
-                )
-            })
+            third_server(node, *kind, state)
         }
         MemberChange::Remove { .. } => None,
     };
     why.map(|why| Refusal::new(RefusalKind::Refused, why))
+}
+
+/// Returns why a server cannot be of this kind beside a store, or `None` if it can.
+pub(in crate::elector) fn third_server(
+    node: &NodeId,
+    kind: Kind,
+    state: &ClusterState,
+) -> Option<String> {
+    let others = servers_with_vote(state).filter(|name| *name != node).count();
+    state.members.store().filter(|_| kind.votes() && others >= 2).map(|(store, _)| {
+        format!(
+            "{store} is a record in a store, which is the third vote of two servers: add {node} as \
+             an observer, or first run `bossctl member remove {store}`; see boss-witness(7)"
+        )
+    })
 }
 
 fn new_store(node: &NodeId, kind: Kind, state: &ClusterState) -> Option<String> {
