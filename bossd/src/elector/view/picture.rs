@@ -103,6 +103,12 @@ impl Picture {
         let members = self.background.member_log.tell();
         let mut bosses =
             self.background.chronicle.tell(self.taken, cluster, node, &self.snapshot.state);
+        if matches!(self.background.observers, Observers::Follows(_)) {
+            // Its boss stays known for longer than a failover takes.
+            for entry in &mut bosses.entries {
+                entry.without_boss_ms = None;
+            }
+        }
         self.background.member_log.name_failed_checks(&mut bosses.entries);
         History { members, ..bosses }
     }
