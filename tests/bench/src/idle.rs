@@ -45,7 +45,8 @@ pub fn run(
     pass(SOON);
     if let Some(part) = memory.as_mut() {
         part.add("run", "minutes", settings.idle.as_secs_f64() / 60.0);
-        remember(part, &mut all, &bare, "start");
+        settle(&mut all);
+        remember(part, &all, &bare, "start");
     }
     if cpu.is_some() || traffic.is_some() || disk.is_some() {
         window(settings, &mut all, &bare, (cpu, traffic, disk));
@@ -56,7 +57,9 @@ pub fn run(
     }
     if let Some(part) = memory.as_mut() {
         pass(Duration::from_nanos(until_ns.saturating_sub(boot_ns())));
-        remember(part, &mut all, &bare, "idle");
+        // Nothing is asked before, because an answer would end the rest of the daemon.
+        remember(part, &all, &bare, "idle");
+        settle(&mut all);
         for contender in &mut all {
             for (what, figure) in contender.own_figures() {
                 part.add(&contender.name(), &what, figure);
@@ -72,7 +75,8 @@ pub fn run(
                 part.add(&name, &what, figure);
             }
         }
-        remember(part, &mut all, &bare, "changes done");
+        settle(&mut all);
+        remember(part, &all, &bare, "changes done");
         keep(MEMORY, part)?;
     }
     if let Some(part) = disk.as_mut() {
@@ -82,10 +86,15 @@ pub fn run(
     Ok(all)
 }
 
-/// Records the memory of each host's daemon, in megabytes.
-fn remember(part: &mut Part, all: &mut [Box<dyn Contender>], bare: &[Bare], when: &str) {
+fn settle(all: &mut [Box<dyn Contender>]) {
     for contender in all {
         contender.settled();
+    }
+}
+
+/// Records the memory of each host's daemon, in megabytes.
+fn remember(part: &mut Part, all: &[Box<dyn Contender>], bare: &[Bare], when: &str) {
+    for contender in all {
         for host in 0..HOSTS {
             part.add(&contender.name(), when, megabytes(&contender.daemon(host)));
         }

@@ -190,8 +190,8 @@ fn of_memory(part: &Part) -> String {
     let mut text = format!(
         "## Memory\n\nMegabytes of all processes of the daemon on one host. Shared pages count in proportion \
          (PSS), and each host runs its own copy of the binary. Median of the three hosts (minimum to \
-         maximum): at the start, after {minutes} minutes, and after the given number of failovers. Every \
-         second failover of boss is caused by a network failure. For etcd, only the server counts. System \
+         maximum): at the start, after {minutes} minutes, and after the given number of failovers. At the start and at the end, each bossd \
+         has just been asked for its status. Every second failover of boss is caused by a network failure. For etcd, only the server counts. System \
          libraries are shared by all hosts of the machine, which favours keepalived: it uses the most of \
          them.\n\n"
     );
@@ -408,12 +408,14 @@ fn short(results: &Results) -> Option<String> {
          own network namespace ({}). A client of the virtual address waits\n\
          from its first lost request or ping to the next answer: medians of {} runs.\n\
          Memory: the largest of the three hosts after many failovers.\n\
-         CPU: when idle. Unwanted failovers: in {} minutes with all processors busy and {} % packet loss.\n\
+         CPU: when idle ({}).\n\
+         Unwanted failovers: in {} minutes with all processors busy and {} % packet loss.\n\
          [tests/bench/RESULTS.md](tests/bench/RESULTS.md) has the method, the configurations and the spread; `cargo\n\
          run --release -p bench` measures your machine.",
         runs(failover),
         failover.machine,
         results.part(client::PART).map_or(0, runs),
+        results.part(idle::CPU).map_or("not measured", |part| &part.machine),
         figure(results.part(unwanted::PART), "minutes"),
         figure(results.part(unwanted::PART), "loss"),
     );
