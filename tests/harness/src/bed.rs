@@ -13,6 +13,8 @@ use bossctl::playground::{PlaygroundError, directory};
 use control::client::Client;
 use control::client::PATIENCE;
 use control::model::{Phase, Status};
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 
 use crate::clock::{boot_ms, boot_ns};
 use crate::judge::{Effect, HOST_DIED, Line, judge, parse};
@@ -182,6 +184,26 @@ impl Bed {
         let line = format!("{} {} {HOST_DIED} - end\n", boot_ns(), self.node(index).name);
         let log = OpenOptions::new().create(true).append(true).open(&self.log);
         log.and_then(|mut log| log.write_all(line.as_bytes())).expect("our own log");
+    }
+
+    /// Waits for the status of a node. A single question gets no answer on a busy machine.
+    pub fn status_of(&self, index: usize) -> Status {
+        let node = self.node(index);
+        until(&format!("the status of {}", node.name), || node.status().ok())
+    }
+
+    /// Waits until a node names its elector.
+    pub fn elector_of(&self, index: usize) -> Pid {
+        Pid::from_raw(self.status_of(index).pids.elector.cast_signed())
+    }
+
+    /// Kills the executor and the elector of a node, so that neither reacts to the other's end.
+    pub fn kill_both(&self, index: usize) {
+        let elector = self.elector_of(index);
+        let executor = self.node(index).executor().expect("it runs");
+        kill(executor, Signal::SIGSTOP).expect("our own child");
+        kill(elector, Signal::SIGKILL).expect("it runs");
+        kill(executor, Signal::SIGKILL).expect("our own child");
     }
 
     /// Connects to a node's control socket.

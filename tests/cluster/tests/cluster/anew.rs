@@ -40,10 +40,10 @@ fn the_last_of_three_goes_on_alone_and_refuses_the_others() {
     let before = bed.boss();
     bed.agree_on(&before);
     let last = (before.index + 1) % 3;
-    let id = bed.node(last).status().expect("it answers").cluster_id;
+    let id = bed.status_of(last).cluster_id;
     let boss = founded_anew(&mut bed, last);
     assert!(boss.epoch > before.epoch);
-    let status = bed.node(last).status().expect("it answers");
+    let status = bed.status_of(last);
     assert_ne!(status.cluster_id, id);
     let members: Vec<_> = status.members.iter().map(|member| member.name.as_str()).collect();
     assert_eq!(members, [boss.name.as_str()]);
@@ -109,7 +109,7 @@ fn of_two_voters_the_one_that_has_its_disk_goes_on_alone_and_the_history_says_so
     until("the other one goes on", || (ctl(&bed, last, &found).0 == Some(0)).then_some(()));
     let boss = bed.boss();
     assert_eq!(boss.index, last);
-    let status = bed.node(last).status().expect("it answers");
+    let status = bed.status_of(last);
     assert_eq!(status.history.first().map(|entry| entry.cause.as_str()), Some("founded-anew"));
     bed.judge(Some(&boss));
 }

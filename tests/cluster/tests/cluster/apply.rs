@@ -76,7 +76,7 @@ fn a_file_is_applied_by_all_while_the_boss_stays_and_outlives_a_restart() {
     let keys: Vec<_> = comparison.differences.iter().map(|it| it.key.as_str()).collect();
     assert_eq!(keys, ["member.gamma.priority", "timing.fence-window", "timing.lease"]);
     assert!(comparison.differences.iter().all(|difference| difference.applies));
-    assert!(!is_applied(&bed.node(other).status().expect("it answers")), "only shown");
+    assert!(!is_applied(&bed.status_of(other)), "only shown");
 
     let said = apply(&bed, other, &[file]);
     assert_eq!(said.status, Some(0), "{}", said.error);
@@ -109,7 +109,7 @@ fn a_file_is_applied_by_all_while_the_boss_stays_and_outlives_a_restart() {
 fn a_file_that_cannot_be_applied_changes_nothing_and_the_reason_is_given() {
     let mut bed = Bed::start(&quick(&["alpha", "beta"]));
     let boss = bed.boss();
-    let before = bed.node(0).status().expect("it answers").this.state_version;
+    let before = bed.status_of(0).this.state_version;
 
     let file = changed(&bed, &[("lease = \"600ms\"", "lease = \"100ms\"")]);
     let file = file.to_str().expect("UTF-8");
@@ -133,7 +133,7 @@ fn a_file_that_cannot_be_applied_changes_nothing_and_the_reason_is_given() {
     let said = apply(&bed, 0, &["/nonexistent/cluster.toml"]);
     assert_eq!(said.status, Some(1));
     assert!(said.error.contains("/nonexistent/cluster.toml"), "{}", said.error);
-    let after = bed.node(0).status().expect("it answers").this.state_version;
+    let after = bed.status_of(0).this.state_version;
     assert_eq!(after, before, "no version came of it");
     bed.judge(Some(&boss));
 }

@@ -6,7 +6,6 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use harness::Bed;
-use nix::sys::signal::{Signal, kill};
 
 use crate::keepalived::write_script;
 use crate::three;
@@ -68,10 +67,7 @@ fn a_dead_boss_is_cleaned_up_after_without_a_question_to_a_busy_service_manager(
     assert!(at("asked").exists(), "a start asks");
     fs::write(at("busy"), "").expect("ours");
     // The elector would hold the lease until the demote.
-    let (executor, elector) = (bed.node(boss.index).executor(), bed.node(boss.index).elector());
-    for process in [executor, elector] {
-        kill(process.expect("it runs"), Signal::SIGKILL).expect("killed");
-    }
+    bed.kill_both(boss.index);
     let after = bed.boss_after(&boss);
     bed.judge(Some(&after));
     assert!(!at("waited").exists(), "the demote waited for the service manager");

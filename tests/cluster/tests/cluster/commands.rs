@@ -73,7 +73,7 @@ fn a_drained_boss_hands_over_and_stays_out_until_undrained() {
     let third = bed.boss_after(&second);
     assert_ne!(third.name, first.name, "a drain survives the restart of all");
     let drained = |status: &Status| status.member(&first.name).map(|it| it.drained.is_some());
-    let status = bed.node(third.index).status().expect("it answers");
+    let status = bed.status_of(third.index);
     assert_eq!(drained(&status), Some(true));
     let undrain = Undrain { node: Some(first.name.clone()) };
     bed.client(third.index).undrain(&undrain).expect("it is drained");

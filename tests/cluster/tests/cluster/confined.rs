@@ -52,7 +52,7 @@ fn every_thread_of_an_elector_is_locked_in_and_the_cluster_does_its_work() {
     let boss = bed.boss();
     for index in 0..3 {
         bed.logged(index, "the elector is sandboxed");
-        let elector = bed.node(index).elector().expect("it runs");
+        let elector = bed.elector_of(index);
         let tasks = fs::read_dir(format!("/proc/{elector}/task")).expect("it runs");
         let tasks: Vec<_> = tasks.map(|task| task.expect("it runs").path()).collect();
         assert!(tasks.len() >= 4, "the loop, the log, the storage and the control socket");
@@ -117,7 +117,7 @@ fn a_service_without_a_user_of_its_own_has_an_elector_of_root_without_roots_righ
             let line = bed.logged(index, what);
             assert!(line.contains("limit") || !line.contains("not"), "{line}");
         }
-        let elector = bed.node(index).elector().expect("it runs");
+        let elector = bed.elector_of(index);
         let status = fs::read_to_string(format!("/proc/{elector}/status")).expect("it runs");
         for line in ["Uid:\t0\t0\t0\t0", "CapPrm:\t0000000000000000", "Seccomp:\t2"] {
             assert!(status.contains(line), "{line} in {status}");

@@ -53,7 +53,7 @@ fn a_confirmation_that_a_node_is_off_is_ignored_by_nodes_that_hear_it() {
     });
     bed.logged(third, &format!("says that {dead} is off, which is ignored"));
     // The boss has the promise of the third node, and stays.
-    let renewed = bed.node(boss.index).status().expect("it answers");
+    let renewed = bed.status_of(boss.index);
     assert_eq!(renewed.boss.map(|it| (it.node, it.epoch)), Some((dead, boss.epoch)));
     bed.set_cut(wrong, boss.index, false);
     bed.set_cut(boss.index, wrong, false);

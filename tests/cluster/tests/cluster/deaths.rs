@@ -22,11 +22,11 @@ const GATE: &str = "#!/bin/sh\ntest \"$1\" = promote || exit 0\n\
 fn a_killed_elector_is_replaced_and_the_boss_demotes_at_once() {
     let mut bed = Bed::start(&three());
     let before = bed.boss();
-    let elector = bed.node(before.index).elector().expect("it runs");
+    let elector = bed.elector_of(before.index);
     let executor = bed.node(before.index).executor();
     kill(elector, Signal::SIGKILL).expect("killed");
     let after = bed.boss_after(&before);
-    let status = bed.node(before.index).status().expect("it answers again");
+    let status = bed.status_of(before.index);
     assert_ne!(status.pids.elector, elector.as_raw().unsigned_abs());
     assert_eq!(bed.node(before.index).executor(), executor);
     bed.judge(Some(&after));
@@ -81,8 +81,8 @@ fn a_pause_of_the_election_thread_is_measured_shown_and_told() {
     let mut bed = Bed::start(&three());
     let boss = bed.boss();
     let follower = (boss.index + 1) % 3;
-    let timing = bed.node(follower).status().expect("it answers").timing;
-    let elector = bed.node(follower).elector().expect("it runs");
+    let timing = bed.status_of(follower).timing;
+    let elector = bed.elector_of(follower);
     // Long enough to be reported, although the timer may be due only 250 ms after the start of the pause.
     // The boss has its lease from the other voters.
     let pause_ms = 250 + timing.lease_ms * 2 / 3;
@@ -105,7 +105,7 @@ fn an_elector_that_hangs_for_ever_is_ended_and_replaced() {
     let mut bed = Bed::start(&three());
     let boss = bed.boss();
     let follower = (boss.index + 1) % 3;
-    let elector = bed.node(follower).elector().expect("it runs");
+    let elector = bed.elector_of(follower);
     kill(elector, Signal::SIGSTOP).expect("stopped");
     bed.logged(follower, "the elector has sent nothing for");
     bed.until("a new elector", |seen| {
@@ -121,7 +121,7 @@ fn a_follower_whose_processes_die_does_not_disturb_the_boss() {
     let mut bed = Bed::start(&three());
     let boss = bed.boss();
     let follower = (boss.index + 1) % 3;
-    let elector = bed.node(follower).elector().expect("it runs");
+    let elector = bed.elector_of(follower);
     kill(elector, Signal::SIGKILL).expect("killed");
     bed.until("a new elector", |seen| {
         let pid = seen[follower].status()?.pids.elector;
@@ -172,9 +172,9 @@ fn three_bosses_lost_in_a_row_leave_one_that_acts() {
 
 #[test]
 fn a_frozen_elector_of_the_boss_is_replaced_without_waiting_out_the_fence_window() {
-    let mut bed = Bed::start(&three());
+    let mut bed = Bed::start(&crate::steps::with_long_window(three()));
     let before = bed.boss();
-    let elector = bed.node(before.index).elector().expect("it runs");
+    let elector = bed.elector_of(before.index);
     kill(elector, Signal::SIGSTOP).expect("stopped");
     bed.logged(before.index, "the elector let its permit expire without a message");
     let after = bed.until("a boss of a later epoch", |seen| {
@@ -190,7 +190,7 @@ fn a_frozen_elector_of_the_boss_is_replaced_without_waiting_out_the_fence_window
 fn a_frozen_executor_is_ended_soon_after_its_permit_and_its_stand_in_demotes() {
     let mut bed = Bed::start(&three());
     let before = bed.boss();
-    let timing = bed.node(before.index).status().expect("it answers").timing;
+    let timing = bed.status_of(before.index).timing;
     let executor = bed.node(before.index).executor().expect("it runs");
     let from_ns = boot_ns();
     kill(executor, Signal::SIGSTOP).expect("stopped");
@@ -208,7 +208,7 @@ fn a_frozen_executor_is_ended_soon_after_its_permit_and_its_stand_in_demotes() {
 fn both_processes_of_the_boss_killed_at_once_are_cleaned_up_after_by_the_stand_in() {
     let mut bed = Bed::start(&three());
     let before = bed.boss();
-    let elector = bed.node(before.index).elector().expect("it runs");
+    let elector = bed.elector_of(before.index);
     let executor = bed.node(before.index).executor().expect("it runs");
     for pid in [elector, executor] {
         kill(pid, Signal::SIGKILL).expect("killed");
@@ -268,7 +268,7 @@ fn stand_in(bed: &Bed, index: usize) -> Option<Pid> {
 fn an_elector_killed_in_the_middle_of_a_promote_takes_the_promote_with_it() {
     let mut bed = Bed::start(&with_script(three(), "50-gate", GATE));
     let promoting = promoting(&mut bed);
-    let elector = bed.node(promoting.index).elector().expect("it runs");
+    let elector = bed.elector_of(promoting.index);
     kill(elector, Signal::SIGKILL).expect("killed");
     demoted(&bed, &promoting);
     assert_eq!(late(&bed), "", "the hook of the killed promote went on");

@@ -8,6 +8,7 @@ use harness::{Acting, Bed, Seen, boot_ns, bossd, until};
 use nix::sys::signal::{Signal, kill};
 
 use crate::hooks_under_fire::{does, jobs, wrote};
+use crate::steps::with_long_window;
 use crate::{three, with_script};
 
 /// Fails as long as the file exists.
@@ -65,7 +66,7 @@ fn fails_to_let_go(bed: &mut Bed, boss: &Acting) -> Acting {
 
 fn fails_to_demote(bed: &mut Bed, boss: &Acting) -> Acting {
     cut(bed, boss.index, true);
-    let elector = bed.node(boss.index).elector().expect("it runs");
+    let elector = bed.elector_of(boss.index);
     kill(elector, Signal::SIGKILL).expect("killed");
     bed.until("another boss", |seen| {
         harness::acting(seen).filter(|acting| acting.epoch > boss.epoch)
@@ -93,14 +94,14 @@ fn three_servers_whose_demote_fails_for_a_while_all_take_part_again() {
 
 #[test]
 fn a_demote_that_fails_for_a_moment_of_the_fence_window_is_no_failure() {
-    let mut bed = Bed::prepare(&jobs());
+    let mut bed = Bed::prepare(&with_long_window(jobs()));
     let once = "echo x >>\"$d/tries\"; [ \"$(wc -l <\"$d/tries\")\" -gt 2 ]\n";
     for index in 0..3 {
         does(&bed, index, "demote", once);
     }
     bed.start_all().expect("started");
     let boss = bed.boss();
-    kill(bed.node(boss.index).elector().expect("it runs"), Signal::SIGKILL).expect("killed");
+    kill(bed.elector_of(boss.index), Signal::SIGKILL).expect("killed");
     let after = bed.boss_after(&boss);
     assert_eq!(wrote(&bed, boss.index, "tries").len(), 3);
     bed.judge(Some(&after));
@@ -261,7 +262,7 @@ fn a_member_that_has_restarted_still_shows_the_alarm_of_a_lost_one() {
     bed.host_dies(boss.index);
     let last = format!("{} is no longer connected; it last reported: {its_own}", boss.name);
     for when in ["before", "after"] {
-        let elector = bed.node(third).elector().expect("it runs");
+        let elector = bed.elector_of(third);
         kill(elector, Signal::SIGKILL).expect("killed");
         bed.until(&format!("its last alarm, with a restart {when} the loss is noticed"), |seen| {
             let pid = seen[third].status()?.pids.elector;

@@ -71,7 +71,7 @@ fn after_a_failed_fsync_or_rename_the_elector_ends_and_the_boss_demotes() {
     let mut boss = bed.boss();
     for how in ["fsync", "rename"] {
         let bad = boss.clone();
-        let elector = bed.node(bad.index).elector().expect("it runs");
+        let elector = bed.elector_of(bad.index);
         // The disk fails once: the next elector finds it working.
         breaks(&bed, bad.index, &format!("{how} 1"));
         all_write(&bed, bad.index, (bad.index + 1) % 3);

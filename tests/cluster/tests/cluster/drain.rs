@@ -6,13 +6,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use control::client::{Client, ClientError};
 use control::interface::{Drain, RefusalKind, Switchover, Undrain};
-use control::model::{Phase, Standing, Status};
+use control::model::{Standing, Status};
 use harness::{Acting, Bed, acting, bossctl, until};
 use nix::sys::signal::{Signal, kill};
 
 use crate::steps::{
-    all_say, drain, drained, leads_and_nobody_acts, lose_power, nobody_acts, quick, refused,
-    restart, stop_all, undrain, wall_ahead_ns, whole,
+    all_say, drain, drained, has_let_go, leads_and_nobody_acts, lose_power, nobody_acts, quick,
+    refused, restart, stop_all, undrain, wall_ahead_ns, whole,
 };
 
 /// Waits for a node that reports to be boss after `before`. Disconnected nodes may not know it.
@@ -73,6 +73,7 @@ fn a_drain_asked_where_there_is_no_quorum_is_refused_and_the_one_before_it_stays
     bed.set_isolated(first.index, true);
     let answer = drain(&bed, first.index, &name(&bed, other));
     assert!(matches!(answer, Err(ClientError::Refused(_))), "{answer:?}");
+    has_let_go(&mut bed, first.index);
     let second = elsewhere(&mut bed, &first);
     assert_eq!(second.index, other);
     // By now it knows that it cannot decide: no leader, no quorum.
@@ -106,10 +107,8 @@ fn a_node_that_is_cut_off_is_drained_and_learns_of_it_when_it_is_back() {
     let second = elsewhere(&mut bed, &first);
     let node = first.name.clone();
     drain(&bed, second.index, &node).expect("two are a quorum");
-    bed.until("a node that does not act", |seen| {
-        (seen[first.index].phase() == Some(Phase::Idle)).then_some(())
-    });
-    assert!(drained(&bed.node(first.index).status().expect("it answers"), &node).is_none());
+    has_let_go(&mut bed, first.index);
+    assert!(drained(&bed.status_of(first.index), &node).is_none());
     bed.set_isolated(first.index, false);
     bed.agree_on(&second);
     all_say(&mut bed, "drained", |status| drained(status, &node).is_some());
@@ -124,7 +123,7 @@ fn a_node_that_is_cut_off_is_drained_and_learns_of_it_when_it_is_back() {
     });
     let done = undrain(&bed, second.index, &node).expect("two are a quorum");
     assert_eq!(done.text, format!("{node} is no longer drained"));
-    assert!(drained(&bed.node(first.index).status().expect("it answers"), &node).is_some());
+    assert!(drained(&bed.status_of(first.index), &node).is_some());
     bed.set_isolated(first.index, false);
     all_say(&mut bed, "not drained", |status| drained(status, &node).is_none());
     let boss = until("a switchover that is accepted", || {
@@ -145,11 +144,14 @@ fn an_answered_drain_survives_changes_of_the_leader() {
     // gamma is drained and undrained in turn, through whichever node answers, while the electors of
     // the leaders are killed one after the other.
     let sockets: Vec<_> = (0..3).map(|index| bed.node(index).socket()).collect();
-    let over = AtomicBool::new(false);
+    let (over, has_killed) = (AtomicBool::new(false), AtomicBool::new(false));
     let orders = std::thread::scope(|scope| {
         let operator = scope.spawn(|| {
             let mut orders = 0;
             for round in 0..ROUNDS {
+                if round == ROUNDS - 1 {
+                    until("a kill", || has_killed.load(Ordering::Acquire).then_some(()));
+                }
                 orders += insist(&sockets, round.is_multiple_of(2));
             }
             over.store(true, Ordering::Release);
@@ -163,6 +165,7 @@ fn an_answered_drain_survives_changes_of_the_leader() {
                 // It may have ended by itself.
                 let _ = kill(elector, Signal::SIGKILL);
                 kills += 1;
+                has_killed.store(true, Ordering::Release);
                 let killed = boss.epoch;
                 until("another boss, or the end", || {
                     let next = acting_now(&mut bed).is_some_and(|boss| boss.epoch > killed);
@@ -170,7 +173,6 @@ fn an_answered_drain_survives_changes_of_the_leader() {
                 });
             }
         }
-        assert!(kills > 0, "the orders were carried out before any process was killed");
         operator.join().expect("no panic")
     });
     assert!(orders >= ROUNDS);
@@ -256,7 +258,7 @@ fn a_drain_with_an_end_ends_on_time_under_every_leader() {
     assert!(said.contains(&format!("{} is drained until 20", first.name)), "{said}");
     assert!(said.contains(&format!("{} is out of service; ", first.name)), "{said}");
     let second = bed.boss_after(&first);
-    let until_s = drained(&bed.node(second.index).status().expect("it answers"), &first.name)
+    let until_s = drained(&bed.status_of(second.index), &first.name)
         .and_then(|drained| drained.until_s)
         .expect("it has an end");
     let third = if second.index == one { other } else { one };

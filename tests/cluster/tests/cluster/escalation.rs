@@ -78,7 +78,7 @@ fn asked(at: &Path) -> Vec<String> {
 /// Kills the elector of the boss, whose demote hook then fails.
 fn cannot_let_go(bed: &Bed, boss: &Acting) {
     does(bed, boss.index, "demote", "exit 1\n");
-    kill(bed.node(boss.index).elector().expect("it runs"), Signal::SIGKILL).expect("killed");
+    kill(bed.elector_of(boss.index), Signal::SIGKILL).expect("killed");
 }
 
 #[test]

@@ -4,7 +4,7 @@ use control::interface::RefusalKind;
 use control::model::{Phase, Standing};
 use harness::{Bed, Seen};
 
-use crate::steps::{drain, nobody_acts, quick, refused};
+use crate::steps::{drain, has_let_go, nobody_acts, quick, refused};
 
 /// Cuts all links between these two groups, or restores them.
 fn set_apart(bed: &Bed, one: &[usize], other: &[usize], apart: bool) {
@@ -41,6 +41,7 @@ fn two_separated_nodes_have_no_boss_until_they_are_reconnected() {
     let mut bed = Bed::start(&quick(&["alpha", "beta"]));
     let before = bed.boss();
     bed.set_isolated(before.index, true);
+    has_let_go(&mut bed, before.index);
     each_asks_in_vain(&mut bed, &[&[0], &[1]]);
     bed.judge(None);
     for asked in 0..2 {
@@ -64,6 +65,7 @@ fn two_of_four_nodes_have_no_boss_and_three_of_four_have_one() {
     let around: Vec<usize> = (0..4).map(|step| (before.index + step) % 4).collect();
     let (one, other) = around.split_at(2);
     set_apart(&bed, one, other, true);
+    has_let_go(&mut bed, before.index);
     each_asks_in_vain(&mut bed, &[one, other]);
     bed.judge(None);
     set_apart(&bed, one, other, false);

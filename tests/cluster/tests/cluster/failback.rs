@@ -44,7 +44,7 @@ fn promoted_after_ms(bed: &Bed, boss: &Acting, since_ns: u64) -> u64 {
 
 #[test]
 fn a_better_node_that_is_back_takes_over_after_the_delay_which_a_flap_begins_anew() {
-    let mut bed = Bed::start(&with_delay("1s"));
+    let mut bed = Bed::start(&with_delay("2s"));
     let first = alpha_is_boss(&mut bed);
     bed.host_dies(ALPHA);
     let second = bed.boss_after(&first);
@@ -53,7 +53,7 @@ fn a_better_node_that_is_back_takes_over_after_the_delay_which_a_flap_begins_ane
     let third = bed.boss_after(&second);
     assert_eq!(third.index, ALPHA);
     let after_ms = promoted_after_ms(&bed, &third, started_ns);
-    assert!(after_ms >= 1_000, "{after_ms} ms after its start");
+    assert!(after_ms >= 2_000, "{after_ms} ms after its start");
 
     let third = whole(&mut bed);
     bed.host_dies(ALPHA);
@@ -67,7 +67,7 @@ fn a_better_node_that_is_back_takes_over_after_the_delay_which_a_flap_begins_ane
     let fifth = bed.boss_after(&fourth);
     assert_eq!(fifth.index, ALPHA);
     let after_ms = promoted_after_ms(&bed, &fifth, healed_ns);
-    assert!(after_ms >= 1_000, "{after_ms} ms after it could be heard again");
+    assert!(after_ms >= 2_000, "{after_ms} ms after it could be heard again");
 }
 
 #[test]

@@ -124,7 +124,7 @@ fn a_command_that_hangs_is_killed_with_its_group_and_the_window_is_waited_out() 
 #[test]
 fn no_fence_command_runs_after_a_handover_or_the_death_of_a_daemon() {
     let (mut bed, first) = start("exit 0", "20s");
-    kill(bed.node(first.index).elector().expect("it runs"), Signal::SIGKILL).expect("killed");
+    kill(bed.elector_of(first.index), Signal::SIGKILL).expect("killed");
     let second = bed.boss_after(&first);
     kill(bed.node(second.index).executor().expect("it runs"), Signal::SIGKILL).expect("killed");
     bed.gone(second.index);

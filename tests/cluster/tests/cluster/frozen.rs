@@ -54,7 +54,7 @@ fn a_boss_that_is_cut_off_and_freezes_at_the_end_of_its_lease_has_demoted_before
 fn freeze_bosses(timing: String, bosses: usize) -> Vec<u64> {
     let mut bed = Bed::start(&Plan { timing, ..three() });
     bed.boss();
-    let lease_ms = bed.node(0).status().expect("it answers").timing.lease_ms;
+    let lease_ms = bed.status_of(0).timing.lease_ms;
     let mut all_ms = Vec::new();
     // Bosses that demote before they are stopped do not count.
     for run in 0..bosses * 3 {
@@ -77,9 +77,10 @@ fn freeze_bosses(timing: String, bosses: usize) -> Vec<u64> {
             is_end && line.epoch == Some(boss.epoch) && line.at_ns < stopped_ns
         };
         if bed.lines().iter().any(has_demoted) {
-            // Nothing of it is active, so nothing ends it.
-            kill(executor, Signal::SIGCONT).expect("it was stopped");
+            // Nothing of it is active, so its timer may or may not end it.
+            bed.host_dies(boss.index);
             bed.set_isolated(boss.index, false);
+            bed.start_node(boss.index).expect("started");
             bed.boss_after(&boss);
             continue;
         }

@@ -39,7 +39,10 @@ fn ill(bed: &Bed, index: usize) -> PathBuf {
 }
 
 fn set_ill(bed: &Bed, index: usize, why: &str) {
-    fs::write(ill(bed, index), format!("{why}\n")).expect("our own directory");
+    // The check would not wait long for the content.
+    let new = ill(bed, index).with_extension("new");
+    fs::write(&new, format!("{why}\n")).expect("our own directory");
+    fs::rename(new, ill(bed, index)).expect("our own directory");
 }
 
 fn set_well(bed: &Bed, index: usize) {

@@ -14,10 +14,12 @@ use harness::{Acting, Bed, bossctl, until};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Uid;
 
+use crate::steps::with_long_window;
 use crate::{three, with_script};
 
 /// A hook that runs the file named after the event in its node's directory, if there is one.
-const JOB: &str = "#!/bin/sh\nd=${0%/*}/..\nif [ -f \"$d/$1.sh\" ]; then . \"$d/$1.sh\"; fi\n";
+pub(crate) const JOB: &str =
+    "#!/bin/sh\nd=${0%/*}/..\nif [ -f \"$d/$1.sh\" ]; then . \"$d/$1.sh\"; fi\n";
 /// Ignores SIGTERM, leaves a grandchild in another session that does the same, and hangs.
 pub(crate) const HANGS: &str = "trap '' TERM INT HUP\n\
     setsid sh -c 'trap \"\" TERM; sh -c \"echo \\$\\$ >>$0/forked; exec sleep 600\" &' \"$d\"\n\
@@ -122,10 +124,10 @@ fn a_promote_that_hangs_and_forks_away_is_killed_whole_and_its_hold_off_can_be_c
 
 #[test]
 fn an_urgent_demote_that_hangs_is_killed_within_the_fence_window_and_the_log_says_what_may_stand() {
-    let mut bed = Bed::start(&jobs());
+    let mut bed = Bed::start(&with_long_window(jobs()));
     let before = bed.boss();
     does(&bed, before.index, "demote", HANGS);
-    let elector = bed.node(before.index).elector().expect("it runs");
+    let elector = bed.elector_of(before.index);
     kill(elector, Signal::SIGKILL).expect("killed");
     let line = bed.logged(before.index, "50-job was killed after");
     assert!(line.contains("it did not end within its time in an urgent demote"), "{line}");
@@ -181,7 +183,7 @@ fn a_planned_demote_may_take_its_time_when_the_urgent_one_is_fast() {
     let mut bed = Bed::start(&plan);
     let first = bed.boss();
     does(&bed, first.index, "demote", "[ \"$BOSS_URGENT\" = 1 ] || sleep 1.2\n");
-    kill(bed.node(first.index).elector().expect("it runs"), Signal::SIGKILL).expect("killed");
+    kill(bed.elector_of(first.index), Signal::SIGKILL).expect("killed");
     // The same node again, or another one.
     let second = bed.boss_after(&first);
     let job = job_of(&slow(&mut bed, first.index, false)).expect("measured");

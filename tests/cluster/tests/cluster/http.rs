@@ -188,7 +188,7 @@ fn an_elector_that_is_replaced_serves_the_same_port() {
     let (mut bed, servers) = start();
     let boss = bed.boss();
     let index = (boss.index + 1) % 3;
-    let elector = bed.node(index).elector().expect("it runs");
+    let elector = bed.elector_of(index);
     kill(elector, Signal::SIGKILL).expect("it ran");
     bed.until("a new elector", |seen| {
         let pid = seen[index].status()?.pids.elector;

@@ -219,7 +219,7 @@ fn a_file_replaces_a_voter_only_when_the_new_one_has_its_vote() {
     let progress = applying.stderr.take().expect("a pipe");
     BufReader::new(progress).read_line(&mut told).expect("text");
     assert!(told.contains(&format!("{name} keeps its vote until delta can vote")), "{told}");
-    assert!(votes(&bed.node(asked).status().expect("it answers"), &name));
+    assert!(votes(&bed.status_of(asked), &name));
     bed.start_node(3).expect("started");
     let output = applying.wait_with_output().expect("ours");
     let said = String::from_utf8_lossy(&output.stdout).into_owned();

@@ -138,7 +138,7 @@ fn a_switchover_to_a_node_whose_hooks_fail_ends_with_why() {
     // The advice names the right log, which has the cause.
     let log = bed.node((boss.index + 1) % 3).log();
     assert!(why.contains(&format!("For details, read {}", log.display())), "{why}");
-    assert!(std::fs::read_to_string(log).expect("readable").contains("no room"));
+    bed.logged((boss.index + 1) % 3, "no room");
     let after = bed.boss_after(&boss);
     assert_ne!(after.name, to);
     bed.judge(Some(&after));

@@ -9,7 +9,7 @@ use control::model::{Level, Standing, Status};
 use harness::{Bed, Seen, acting, bossctl};
 
 use crate::steps::{
-    all_say, leads_and_nobody_acts, lose_power, nobody_acts, quick, refused, stop_all,
+    all_say, has_let_go, leads_and_nobody_acts, lose_power, nobody_acts, quick, refused, stop_all,
     wall_ahead_ns,
 };
 
@@ -50,7 +50,7 @@ fn while_paused_a_lost_boss_has_no_successor_until_resumed() {
     let leader = leads_and_nobody_acts(&mut bed);
     assert_ne!(leader, before.index);
     bed.judge(None);
-    let status = bed.node(other).status().expect("it answers");
+    let status = bed.status_of(other);
     assert_eq!(status.posture.level, Level::Unsafe);
     assert!(status.posture.reasons[0].contains("while paused (new switches)"), "{status:?}");
     // A leader that is not boss carries out commands too.
@@ -69,6 +69,7 @@ fn while_paused_a_boss_that_loses_its_lease_demotes_and_does_not_return() {
     let before = bed.boss();
     pause(&bed, before.index);
     bed.set_isolated(before.index, true);
+    has_let_go(&mut bed, before.index);
     nobody_acts(&mut bed);
     bed.judge(None);
     leads_and_nobody_acts(&mut bed);

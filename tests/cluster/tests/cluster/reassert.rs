@@ -47,7 +47,7 @@ fn a_demote_does_not_wait_for_a_reassert_that_hangs() {
     lose_and_find(&mut bed, &boss, (boss.index + 1) % 3);
     until("a reassert that hangs", || wrote(&bed, boss.index, "hangs").pop());
     // The hook still has time by hooks.timeout. The demote ends it with all of its child processes.
-    kill(bed.node(boss.index).elector().expect("it runs"), Signal::SIGKILL).expect("killed");
+    kill(bed.elector_of(boss.index), Signal::SIGKILL).expect("killed");
     let line = bed.logged(boss.index, "50-job was killed after");
     assert!(line.contains("another transition is due"), "{line}");
     all_forked_end(&bed, boss.index);

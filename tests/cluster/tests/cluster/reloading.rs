@@ -93,7 +93,7 @@ fn a_reload_takes_what_it_can_and_tells_what_needs_a_restart_or_is_the_clusters(
     // The settings that a newly started elector uses are the current ones.
     edit(&file, "user = \"nobody\"", "user = \"root\"");
     bed.agree_on(&boss);
-    kill(bed.node(boss.index).elector().expect("it runs"), Signal::SIGKILL).expect("killed");
+    kill(bed.elector_of(boss.index), Signal::SIGKILL).expect("killed");
     let after = bed.boss_after(&boss);
     let plan = bed.client(boss.index).plan("demote").expect("planned").to_string();
     assert!(plan.contains("BOSS_DEADLINE_MS=20000"), "{plan}");
@@ -191,6 +191,7 @@ fn all_nodes_report_a_file_that_would_fail_a_restart_until_it_is_corrected() {
         let is_safe = |status: &Status| status.posture.level == Level::Safe;
         seen.iter().all(|seen| seen.status().is_some_and(is_safe)).then_some(())
     });
+    bed.logged(index, "the configuration on the disk can be used again");
     let log = fs::read_to_string(bed.node(index).log()).expect("readable");
     let count = |text: &str| log.lines().filter(|line| line.contains(text)).count();
     assert_eq!(count("a restart of bossd would fail: "), 2, "one line for each problem");
@@ -363,7 +364,7 @@ fn a_hang_up_reloads_and_the_service_manager_is_told_when_it_begins_and_when_it_
     bed.logged(0, "hooks.timeout: 10s -> 20s");
 
     // An operator may send the signal to both processes, and neither must end.
-    let elector = bed.node(0).elector().expect("it runs");
+    let elector = bed.elector_of(0);
     kill(elector, Signal::SIGHUP).expect("sent");
 
     // The service manager is also told about the end of a failed reload, which has changed nothing.
@@ -372,7 +373,7 @@ fn a_hang_up_reloads_and_the_service_manager_is_told_when_it_begins_and_when_it_
     told(&manager, "RELOADING=1");
     told(&manager, "READY=1");
     bed.logged(0, "not reloaded, and nothing has changed");
-    assert_eq!(bed.node(0).elector(), Some(elector));
+    assert_eq!(bed.elector_of(0), elector);
     bed.agree_on(&boss);
     bed.judge(Some(&boss));
 }

@@ -113,7 +113,7 @@ fn a_second_term_does_not_wait_for_an_elector_that_hangs() {
     let mut bed = Bed::start(&three());
     let boss = bed.boss();
     let hangs = (boss.index + 1) % 3;
-    let elector = bed.node(hangs).elector().expect("it runs");
+    let elector = bed.elector_of(hangs);
     kill(elector, Signal::SIGSTOP).expect("stopped");
     bed.node(hangs).stop();
     bed.logged(hangs, "stopping: demoting and handing over");
@@ -141,7 +141,7 @@ fn one_transition_id_runs_through_log_hooks_and_history() {
     // line of the executor.
     bed.logged(boss.index, &format!("transition=\"{id}\""));
     bed.logged(boss.index, "promoted in");
-    let status = bed.node(boss.index).status().expect("it answers");
+    let status = bed.status_of(boss.index);
     assert_eq!(status.history.first().map(|entry| entry.transition.as_str()), Some(id.as_str()));
     bed.judge(Some(&boss));
 }

@@ -200,7 +200,7 @@ fn a_role_ends_by_itself_if_the_elector_stands_still_before_another_member_gets_
     // The elector of a boss would be replaced before another member gets the role.
     make_boss(&mut bed, (first + 1) % 3);
     let count = task.runs_on(&bed, first, 0);
-    let elector = bed.node(first).elector().expect("it runs");
+    let elector = bed.elector_of(first);
     kill(elector, Signal::SIGSTOP).expect("ours");
     bed.logged(first, "giving up the role green");
     told(&bed, first, "none");
@@ -225,11 +225,11 @@ fn a_boss_whose_elector_stands_still_gets_its_role_back_from_the_next_boss() {
     let first = green(&mut bed, None);
     let boss = make_boss(&mut bed, first);
     let role = |bed: &Bed| {
-        let status = bed.node(first).status().expect("it answers");
+        let status = bed.status_of(first);
         status.member(&boss.name).and_then(|member| member.role.clone()).expect("it has one")
     };
     let (before, count) = (role(&bed), task.runs_on(&bed, first, 0));
-    kill(bed.node(first).elector().expect("it runs"), Signal::SIGSTOP).expect("ours");
+    kill(bed.elector_of(first), Signal::SIGSTOP).expect("ours");
     bed.logged(first, "giving up the role green");
     let next = bed.boss_after(&boss);
     task.runs_on(&bed, first, count);

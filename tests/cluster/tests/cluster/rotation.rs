@@ -223,7 +223,7 @@ fn a_certificate_that_ends_soon_or_cannot_be_read_is_told_before_it_matters() {
     // certificate.
     for asked in 0..3 {
         told(&mut bed, asked, &format!("the certificate of {name} expires in 5 days"));
-        let status = bed.node(asked).status().expect("it answers");
+        let status = bed.status_of(asked);
         let days = |it: &Member| it.certificate.map(|it| it.days_left);
         assert!(status.members.iter().all(|it| days(it).is_some()), "{status:?}");
         assert_eq!(status.member(&name).and_then(days), Some(5));

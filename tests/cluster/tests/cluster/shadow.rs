@@ -99,7 +99,7 @@ fn a_shadow_among_nodes_that_act_is_refused_and_has_no_say() {
         let status = seen[GAMMA].status()?;
         (status.shadow && status.boss.is_none() && status.quorum.connected == 1).then_some(())
     });
-    let member = bed.node(boss.index).status().expect("it answers");
+    let member = bed.status_of(boss.index);
     assert!(!member.shadow && !member.member("gamma").expect("a member").connected);
     bed.judge(Some(&boss));
 }

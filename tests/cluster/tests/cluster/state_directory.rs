@@ -103,7 +103,7 @@ fn without_readmission_a_voter_with_a_new_disk_waits_for_an_operator() {
     });
     // Several leases, in each of which it could get its vote back.
     renewals(&mut bed, &boss, 20);
-    let status = bed.node(boss.index).status().expect("it answers");
+    let status = bed.status_of(boss.index);
     assert!(status.member(&name).is_some_and(|member| member.voter && !member.votes_now()));
 
     let address = status.member(&name).expect("a member").address.clone();

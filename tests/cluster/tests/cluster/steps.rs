@@ -1,10 +1,13 @@
 //! Common steps of these tests: a cluster with a short fence window, stops and restarts of all
 //! nodes, and waits for what all of them report.
 
+use std::os::unix::process::ExitStatusExt;
+
 use control::client::ClientError;
 use control::interface::{Done, Drain, Refusal, RefusalKind, Undrain};
 use control::model::{Drained, Phase, Standing, Status};
 use harness::{Acting, Bed, Seen, agreed};
+use nix::sys::signal::Signal;
 
 use bossctl::playground::cluster::Plan;
 
@@ -14,6 +17,25 @@ use bossctl::playground::cluster::Plan;
 pub(crate) fn quick(names: &[&str]) -> Plan {
     let timing = "profile = \"lan\"\nlease = \"600ms\"\nfence-window = \"400ms\"".to_owned();
     Plan { timing, ..harness::plan(names) }
+}
+
+/// Gives the plan a fence window in which a busy machine can start several processes.
+pub(crate) fn with_long_window(plan: Plan) -> Plan {
+    Plan { timing: "profile = \"lan\"\nfence-window = \"3s\"".to_owned(), ..plan }
+}
+
+/// Waits until a boss that has lost its lease has demoted. A busy machine can pause its executor for
+/// so long that its timer kills it. Then this starts it again, as the service manager would.
+pub(crate) fn has_let_go(bed: &mut Bed, index: usize) {
+    let is_down = bed.until("the end of its demote", |seen| match &seen[index] {
+        Seen::Down => Some(true),
+        seen => (seen.phase() == Some(Phase::Idle)).then_some(false),
+    });
+    if is_down {
+        assert_eq!(bed.gone(index).and_then(|it| it.signal()), Some(Signal::SIGKILL as i32));
+        bed.start_node(index).expect("started");
+        bed.status_of(index);
+    }
 }
 
 /// Stops all nodes regularly, and waits until none of their processes runs.

@@ -281,13 +281,9 @@ fn make_unreadable(file: &Path) {
 
 /// Kills a boss whose state cannot be read any more. It must demote before the next one acts.
 fn is_cleaned_up_after(bed: &mut Bed, boss: &Acting) {
-    let node = bed.node(boss.index);
-    let (executor, elector) = (node.executor(), node.elector());
-    make_unreadable(&node.dir.join("state/state"));
+    make_unreadable(&bed.node(boss.index).dir.join("state/state"));
     // Without an elector, the next boss waits only for the end of the fence window.
-    for process in [executor, elector] {
-        kill(process.expect("it runs"), Signal::SIGKILL).expect("ours");
-    }
+    bed.kill_both(boss.index);
     let after = bed.boss_after(boss);
     bed.judge(Some(&after));
 }

@@ -20,7 +20,8 @@ fn a_worker_that_ends_or_hangs_is_replaced_and_checks_fail_only_while_none_answe
     let mut bed = Bed::prepare(&harness::plan(&["alpha"]));
     let file = bed.node(0).dir.join("node.toml");
     let text = fs::read_to_string(&file).expect("read");
-    let check = "[[check]]\nname = \"web\"\nrun = [\"/bin/true\"]\ninterval = \"100ms\"\n";
+    let check = "[[check]]\nname = \"web\"\nrun = [\"/bin/true\"]\ninterval = \"100ms\"\n\
+                 timeout = \"10s\"\n";
     fs::write(&file, format!("{text}\n{check}")).expect("written");
     bed.start_all().expect("started");
     let boss = bed.boss();

@@ -69,7 +69,7 @@ fn no_client_disturbs_the_election_or_other_clients() {
     is_served("a thousand are connected");
     drop(many);
 
-    let status = bed.node(boss.index).status().expect("it answers");
+    let status = bed.status_of(boss.index);
     let lease_us = status.timing.lease_ms * 1_000;
     assert!(status.max_loop_gap_us < lease_us, "{} us", status.max_loop_gap_us);
     bed.agree_on(&boss);
