@@ -336,17 +336,7 @@ impl Daemon {
             self.transitions.start_messages(now);
         }
         self.look_after_elector(now);
-        if let Stopping::Asked { until, .. } = self.stopping
-            && until.over_when_either(now)
-        {
-            warn!(
-                message_id = journal::ELECTOR_HANGS,
-                "the elector did not stop in time: killing it"
-            );
-            // The demote has had its time.
-            self.after_failure = AfterFailure::End;
-            self.stop_at_once();
-        }
+        self.end_late_stop(now);
     }
 
     fn handle_outcome(&mut self, now: Moment, outcome: Outcome) {

@@ -2,7 +2,7 @@
 //! hooks run, and the process exits with a status that tells how it went.
 
 use election::{Moment, Span};
-use tracing::info;
+use tracing::{info, warn};
 
 use super::Daemon;
 use crate::executor::clean_up::AfterFailure;
@@ -59,6 +59,28 @@ impl Daemon {
             }
             (Stopping::Demoting { .. } | Stopping::Hooks { .. } | Stopping::Done { .. }, _) => {}
         }
+    }
+
+    /// Kills an elector that has not left in time.
+    pub(super) fn end_late_stop(&mut self, now: Moment) {
+        let Stopping::Asked { until, was_stuck } = &mut self.stopping else { return };
+        let is_idle = self.machine.borrow().is_idle();
+        if *was_stuck && !is_idle {
+            // X7: each hook has its own time in the retry, whose failure ends the stop.
+            *until = until.latest(now.plus(LEAVE));
+        }
+        if !until.over_when_either(now) {
+            return;
+        }
+        if is_idle {
+            let what = "the elector did not stop in time: killing it";
+            warn!(message_id = journal::ELECTOR_HANGS, "{what}");
+        } else {
+            warn!("no demote has succeeded within the timeout of the hooks: stopping at once");
+        }
+        // The demote has had its time.
+        self.after_failure = AfterFailure::End;
+        self.stop_at_once();
     }
 
     pub(super) fn stop_at_once(&mut self) {

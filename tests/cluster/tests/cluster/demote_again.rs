@@ -7,7 +7,7 @@ use std::os::unix::process::ExitStatusExt;
 use harness::{Acting, Bed, Seen, boot_ns, bossd, until};
 use nix::sys::signal::{Signal, kill};
 
-use crate::hooks_under_fire::{does, jobs, wrote};
+use crate::hooks_under_fire::{JOB, does, jobs, wrote};
 use crate::steps::with_long_window;
 use crate::{three, with_script};
 
@@ -319,6 +319,25 @@ fn a_slow_demote_gets_its_time_in_a_stop() {
     let before = wrote(&bed, boss.index, "tries").len();
     until("two retries", || (wrote(&bed, boss.index, "tries").len() > before + 1).then_some(()));
     does(&bed, boss.index, "demote", "echo x >\"$d/slow\"; sleep 3\n");
+    until("a slow retry", || wrote(&bed, boss.index, "slow").pop());
+    bed.node(boss.index).stop();
+    let ended = bed.gone(boss.index);
+    assert_eq!(ended.and_then(|it| it.code()), Some(0));
+}
+
+/// Each hook has the whole timeout in a retry, so all of them can need longer than a stop in order.
+#[test]
+fn a_stop_waits_for_all_hooks_of_its_retry() {
+    let mut plan = with_script(with_script(jobs(), "51-job", JOB), "52-job", JOB);
+    for member in &mut plan.members {
+        member.hook_timeout = "5s".to_owned();
+    }
+    let mut bed = Bed::start(&plan);
+    let boss = bed.boss();
+    does(&bed, boss.index, "demote", "exit 1\n");
+    fails_to_let_go(&mut bed, &boss);
+    // An attempt that fails while the stop begins would be its only one.
+    does(&bed, boss.index, "demote", "echo x >>\"$d/slow\"; sleep 3.5\n");
     until("a slow retry", || wrote(&bed, boss.index, "slow").pop());
     bed.node(boss.index).stop();
     let ended = bed.gone(boss.index);
