@@ -19,8 +19,8 @@ pub(super) enum Stopping {
     /// The elector was told to stop, and has until then.
     Asked {
         until: Moment,
-        /// A demote had failed before. The elector votes during one more attempt.
-        was_stuck: bool,
+        /// A demote has failed, and the elector votes during one more attempt.
+        is_last_attempt: bool,
     },
     /// The elector has ended and no other is started. The process ends once nothing is active.
     Demoting {
@@ -50,8 +50,8 @@ impl Daemon {
                 systemd::stopping();
                 elector.to.send(ToElector::Leave);
                 let until = now.plus(self.environment.config.hooks.timeout).plus(LEAVE);
-                let was_stuck = self.machine.borrow().is_stuck();
-                self.stopping = Stopping::Asked { until, was_stuck };
+                let is_last_attempt = self.machine.borrow().is_stuck();
+                self.stopping = Stopping::Asked { until, is_last_attempt };
             }
             (Stopping::No | Stopping::Asked { .. }, _) => {
                 info!(message_id = journal::STOPPING, "stopping at once");
@@ -61,12 +61,19 @@ impl Daemon {
         }
     }
 
-    /// Kills an elector that has not left in time.
+    /// Handles the time limit of a stop in order. A demote that has failed gets its retry (X7), and
+    /// an elector that has not left is killed.
     pub(super) fn end_late_stop(&mut self, now: Moment) {
-        let Stopping::Asked { until, was_stuck } = &mut self.stopping else { return };
-        let is_idle = self.machine.borrow().is_idle();
-        if *was_stuck && !is_idle {
-            // X7: each hook has its own time in the retry, whose failure ends the stop.
+        let Stopping::Asked { until, is_last_attempt } = &mut self.stopping else { return };
+        let mut machine = self.machine.borrow_mut();
+        if !*is_last_attempt && machine.is_stuck() && until.over_when_either(now) {
+            machine.retry_anew(now);
+            *is_last_attempt = true;
+        }
+        let is_idle = machine.is_idle();
+        drop(machine);
+        if *is_last_attempt && !is_idle {
+            // Each hook has its own time in the retry, whose failure ends the stop.
             *until = until.latest(now.plus(LEAVE));
         }
         if !until.over_when_either(now) {
@@ -76,10 +83,8 @@ impl Daemon {
             let what = "the elector did not stop in time: killing it";
             warn!(message_id = journal::ELECTOR_HANGS, "{what}");
         } else {
-            warn!("no demote has succeeded within the timeout of the hooks: stopping at once");
+            warn!("the demote did not end within the timeout of the hooks: stopping at once");
         }
-        // The demote has had its time.
-        self.after_failure = AfterFailure::End;
         self.stop_at_once();
     }
 
@@ -96,8 +101,9 @@ impl Daemon {
     /// demote has failed ([`AfterFailure`]), the process ends without them; the next start finds
     /// "acting" and tries again.
     pub(super) fn end_if_due(&mut self) {
-        let was_stuck = matches!(self.stopping, Stopping::Asked { was_stuck: true, .. });
-        if was_stuck && self.machine.borrow().has_retried() {
+        let is_last_attempt =
+            matches!(self.stopping, Stopping::Asked { is_last_attempt: true, .. });
+        if is_last_attempt && self.machine.borrow().has_retried() {
             self.stop_at_once();
         }
         if self.elector.is_some() || self.reaping.is_some() {

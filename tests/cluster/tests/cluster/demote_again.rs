@@ -325,21 +325,42 @@ fn a_slow_demote_gets_its_time_in_a_stop() {
     assert_eq!(ended.and_then(|it| it.code()), Some(0));
 }
 
-/// Each hook has the whole timeout in a retry, so all of them can need longer than a stop in order.
-#[test]
-fn a_stop_waits_for_all_hooks_of_its_retry() {
+/// Starts three servers with three hooks. With [`SLOW`], each of them needs most of the timeout.
+fn with_three_jobs() -> Bed {
     let mut plan = with_script(with_script(jobs(), "51-job", JOB), "52-job", JOB);
     for member in &mut plan.members {
         member.hook_timeout = "5s".to_owned();
     }
-    let mut bed = Bed::start(&plan);
+    Bed::start(&plan)
+}
+
+const SLOW: &str = "sleep 3.5; echo \"${0##*/}\" >>\"$d/ended\"\n";
+
+fn stops_after_all_jobs(bed: &mut Bed, index: usize) {
+    bed.node(index).stop();
+    assert_eq!(bed.gone(index).and_then(|it| it.code()), Some(0));
+    let ended = wrote(bed, index, "ended");
+    assert!(["50-job", "51-job", "52-job"].iter().all(|job| ended.contains(&(*job).to_owned())));
+}
+
+/// Each hook has the whole timeout in a retry, so all of them can need longer than a stop in order.
+#[test]
+fn a_stop_waits_for_all_hooks_of_its_retry() {
+    let mut bed = with_three_jobs();
     let boss = bed.boss();
     does(&bed, boss.index, "demote", "exit 1\n");
     fails_to_let_go(&mut bed, &boss);
-    // An attempt that fails while the stop begins would be its only one.
-    does(&bed, boss.index, "demote", "echo x >>\"$d/slow\"; sleep 3.5\n");
+    // An attempt that has begun to fail would be the only one of the stop. 52-job is called first.
+    let from_next = "case $0 in *52-job) echo x >\"$d/slow\";; esac; [ -e \"$d/slow\" ] || exit 1";
+    does(&bed, boss.index, "demote", &format!("{from_next}; {SLOW}"));
     until("a slow retry", || wrote(&bed, boss.index, "slow").pop());
-    bed.node(boss.index).stop();
-    let ended = bed.gone(boss.index);
-    assert_eq!(ended.and_then(|it| it.code()), Some(0));
+    stops_after_all_jobs(&mut bed, boss.index);
+}
+
+#[test]
+fn a_stop_whose_own_demote_takes_too_long_repeats_it() {
+    let mut bed = with_three_jobs();
+    let boss = bed.boss();
+    does(&bed, boss.index, "demote", SLOW);
+    stops_after_all_jobs(&mut bed, boss.index);
 }

@@ -74,7 +74,6 @@ fn there_is_no_boss_without_a_quorum_and_one_when_the_quorum_returns() {
     for index in 0..3 {
         bed.set_isolated(index, true);
     }
-    crate::steps::has_let_go(&mut bed, before.index);
     bed.until("three that do not act", |seen| {
         seen.iter().all(|seen| seen.phase() == Some(Phase::Idle)).then_some(())
     });

@@ -32,6 +32,7 @@ pub(crate) fn has_let_go(bed: &mut Bed, index: usize) {
         seen => (seen.phase() == Some(Phase::Idle)).then_some(false),
     });
     if is_down {
+        eprintln!("the executor of {} was killed during its demote", bed.node(index).name);
         assert_eq!(bed.gone(index).and_then(|it| it.signal()), Some(Signal::SIGKILL as i32));
         bed.start_node(index).expect("started");
         bed.status_of(index);
