@@ -8,7 +8,9 @@ use std::sync::OnceLock;
 /// Returns the daemon: the one in `BOSSD`, or this workspace's.
 pub fn bossd() -> PathBuf {
     let given = std::env::var_os("BOSSD").filter(|given| !given.is_empty());
-    given.map_or_else(|| built().join("bossd"), PathBuf::from)
+    // Nodes run in their own directories.
+    let whole = |given| std::path::absolute(given).expect("the working directory exists");
+    given.map_or_else(|| built().join("bossd"), whole)
 }
 
 pub fn bossctl() -> PathBuf {
