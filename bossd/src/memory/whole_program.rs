@@ -7,6 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
+use election::{Moment, Span};
 use nix::errno::Errno;
 use tracing::warn;
 
@@ -18,6 +19,8 @@ use crate::journal;
 #[derive(Debug, Default)]
 pub(crate) struct WholeProgram {
     is_needed: bool,
+    /// When the lock is renewed.
+    again: Moment,
     /// A node that has always followed needs none.
     reader: Option<Reader>,
 }
@@ -47,10 +50,11 @@ struct Reader {
 
 impl WholeProgram {
     /// Begins to lock all code, or to unlock what is seldom used, if `is_needed` has changed.
-    pub(crate) fn set_needed(&mut self, is_needed: bool) {
+    pub(crate) fn set_needed(&mut self, now: Moment, is_needed: bool) {
         if std::mem::replace(&mut self.is_needed, is_needed) == is_needed {
-            return;
+            return self.renew_if_due(now);
         }
+        self.again = now.plus(BETWEEN_RENEWALS);
         NEEDS_ALL.store(is_needed, Ordering::Relaxed);
         match self.reader() {
             Ok(Some(reader)) if is_needed => {
@@ -59,6 +63,21 @@ impl WholeProgram {
             Ok(Some(reader)) => reader.unlock(),
             Err(why) if is_needed => cannot_lock(&why),
             Ok(None) | Err(_) => {}
+        }
+    }
+
+    /// The kernel can unmap locked pages of a file, for example when it splits a large one. It may then
+    /// drop them from its cache, unless they are mapped again.
+    fn renew_if_due(&mut self, now: Moment) {
+        if !self.is_needed || !self.again.over_when_either(now) {
+            return;
+        }
+        self.again = now.plus(BETWEEN_RENEWALS);
+        // No renewal is queued behind one that waits for the disk or has failed.
+        if let Some(reader) = &self.reader
+            && reader.is_whole.swap(false, Ordering::Relaxed)
+        {
+            reader.lock(|result| result.unwrap_or_else(|why| cannot_lock(&why)));
         }
     }
 
@@ -114,13 +133,17 @@ impl Reader {
     }
 }
 
+/// For this time, an unmapped page stays in the cache only if memory is not short.
+const BETWEEN_RENEWALS: Span = Span::from_secs(5);
+
 fn cannot_lock(why: &NotInMemory) {
     warn!(message_id = journal::SYSTEM_REFUSES, "a demote may have to wait for a disk: {why}");
 }
 
 #[cfg(test)]
 mod tests {
-    use std::fs::File;
+    use std::fs::{self, File};
+    use std::path::Path;
 
     use super::*;
 
@@ -131,7 +154,8 @@ mod tests {
     fn program_in(file: &File) -> WholeProgram {
         file.set_len(SIZE).expect("our own file");
         let layout = Box::leak(Box::new(Layout::of_file(file)));
-        WholeProgram { is_needed: false, reader: Some(Reader::start(layout).expect("a thread")) }
+        let reader = Some(Reader::start(layout).expect("a thread"));
+        WholeProgram { reader, ..WholeProgram::default() }
     }
 
     #[test]
@@ -152,11 +176,37 @@ mod tests {
         let mut program = program_in(&file);
         for _ in 0..2 {
             file.set_len(SIZE / 2).expect("our own file");
-            program.set_needed(true);
+            program.set_needed(Moment::default(), true);
             assert!(matches!(program.require(LONG)(), Err(NotInMemory::Refused(_))));
             file.set_len(SIZE).expect("our own file");
             assert!(program.require(LONG)().is_ok());
-            program.set_needed(false);
+            program.set_needed(Moment::default(), false);
         }
+    }
+
+    #[test]
+    fn locked_pages_that_the_kernel_has_unmapped_are_mapped_again() {
+        let file = tempfile::NamedTempFile::new().expect("a file");
+        let mut program = program_in(file.as_file());
+        let mapped_after = |program: &mut WholeProgram, seconds| {
+            program.set_needed(Moment::default().plus(Span::from_secs(seconds)), true);
+            // This waits for the thread. It locks nothing, because all is locked already.
+            assert!(program.require(LONG)().is_ok());
+            mapped_kb(file.path())
+        };
+        assert_eq!(mapped_after(&mut program, 0), SIZE / 1024);
+        // This unmaps them too.
+        for size in [0, SIZE] {
+            file.as_file().set_len(size).expect("our own file");
+        }
+        assert_eq!(mapped_after(&mut program, 4), 0);
+        assert_eq!(mapped_after(&mut program, 5), SIZE / 1024);
+    }
+
+    fn mapped_kb(file: &Path) -> u64 {
+        let ranges = fs::read_to_string("/proc/self/smaps").expect("it exists");
+        let (_, range) = ranges.split_once(file.to_str().expect("plain")).expect("it is mapped");
+        let size = range.lines().find_map(|line| line.strip_prefix("Rss:")).expect("a figure");
+        size.trim_end_matches("kB").trim().parse().expect("a number")
     }
 }

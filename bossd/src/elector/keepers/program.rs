@@ -10,6 +10,6 @@ impl Driver {
         // A leader begins to read the program while it waits for the fence window.
         let is_busy = self.node.standing() == Standing::Leader || self.node.phase() != Phase::Idle;
         let has_role = self.role.is_some_and(|(_, until)| !until.over_when_either(now));
-        self.whole_program.set_needed(is_busy || has_role);
+        self.whole_program.set_needed(now, is_busy || has_role);
     }
 }

@@ -105,7 +105,8 @@ impl Daemon {
 
     /// Keeps all code in memory while this node has something to give up.
     pub(super) fn keep_program_in_memory(&mut self) {
-        self.whole_program.set_needed(!self.is_at_rest() || self.transitions.has_role());
+        let is_needed = !self.is_at_rest() || self.transitions.has_role();
+        self.whole_program.set_needed(clock::now(), is_needed);
     }
 
     fn carry_out(&mut self, order: &Order) {

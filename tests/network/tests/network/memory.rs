@@ -46,13 +46,17 @@ fn the_boss_locks_all_its_code_and_a_follower_gives_back_what_it_does_not_run() 
     });
     // The new boss has tried to give back its code at the same time.
     let code = code_of(&bed, second.index);
-    assert!(code.iter().all(is_whole), "{code:?}");
+    assert!(code.iter().all(|code| code.locked == code.all), "{code:?}");
+    // The kernel may unmap locked pages, until the lock is renewed.
+    until("a boss with all its code", || {
+        code_of(&bed, second.index).iter().all(is_whole).then_some(())
+    });
     bed.judge(Some(&second));
 }
 
 /// Returns the code of the executor and of the elector.
 fn code_of(bed: &Bed, node: usize) -> [Code; 2] {
-    [bed.node(node).executor(), bed.node(node).elector()].map(|pid| code_in(pid.expect("it runs")))
+    [bed.node(node).executor().expect("it runs"), bed.elector_of(node)].map(code_in)
 }
 
 /// Reads the ranges of a process, see proc_pid_smaps(5).
