@@ -66,9 +66,14 @@ pub(super) fn if_lost(about: &ExplainedNode<'_>) -> String {
     let timing: &Timing = &about.snapshot.state.timing;
     let worst = timing.bounds(status.quorum.voters).host_loss_worst;
     match boss {
-        Some(_) => format!(
-            "{if_it_died}, {next} would take over: its promote hooks would begin within {worst}"
-        ),
+        Some(boss) => {
+            let (more, why) = store_grounds::delay(about, boss).unwrap_or_default();
+            let worst = worst.plus(more);
+            format!(
+                "{if_it_died}, {next} would take over: its promote hooks would begin within \
+                 {worst}{why}"
+            )
+        }
         None => format!("{if_it_died}, {next} is the next to become boss"),
     }
 }

@@ -62,6 +62,17 @@ pub(super) fn prospect(about: &ExplainedNode<'_>, boss: &str) -> Option<String> 
     is_unusable.then(|| format!("no node could become boss: {name} cannot use {tie}"))
 }
 
+/// Returns how much longer a failover takes until the boss has released the record (N8), and the clause
+/// that says why.
+pub(super) fn delay(about: &ExplainedNode<'_>, boss: &str) -> Option<(Span, String)> {
+    let (tie, store) = store_status::of(about.status)?;
+    // N2: the successor counts the whole promise from the time when it first reads it.
+    let promise = store.promise.as_ref().filter(|promise| promise.to == boss)?;
+    let is_known = about.status.node == boss || promise.left_ms > 0;
+    let why = format!(", because {} may still have a promise to {boss}", tie.name);
+    is_known.then(|| (about.snapshot.state.timing.record_promise(), why))
+}
+
 #[cfg(test)]
 mod tests {
     use control::explanation::Explanation;
@@ -128,6 +139,20 @@ mod tests {
             status.members[2].store = Some(StoreStatus { in_use: true, ..StoreStatus::default() });
         });
         assert!(cut.contains("alpha could take over only if it runs and reaches gamma"), "{cut}");
+    }
+
+    #[test]
+    fn the_prediction_includes_a_promise_that_the_boss_has_not_released() {
+        let promised = if_beta_died(|status| {
+            let promise = StorePromise { to: "beta".to_owned(), renewed_ms: 3_000, left_ms: 7_000 };
+            status.members[2].store.as_mut().expect("a store").promise = Some(promise);
+        });
+        assert!(
+            promised.ends_with(", because gamma may still have a promise to beta"),
+            "{promised}"
+        );
+        assert!(if_beta_died(|_| ()).ends_with(" within 1302 ms"));
+        assert!(promised.contains(" within 11."), "{promised}");
     }
 
     #[test]
