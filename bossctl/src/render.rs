@@ -309,6 +309,7 @@ fn standing(status: &Status, member: &Member) -> &'static str {
     if let Some(store) = &member.store {
         return match (member.connected && status.reads_store(), store.in_use) {
             (false, _) => "unknown",
+            (true, false) if store.trouble.is_some() => "no vote",
             (true, false) => "not needed",
             (true, true) => "in use",
         };

@@ -45,6 +45,9 @@ fn a_store_is_shown_with_its_last_answer_and_its_promise() {
     let text = status(&all, false);
     assert!(text.contains(row), "{text}");
     let gamma = all.members.iter_mut().find(|member| member.name == "gamma").expect("a member");
+    gamma.store = Some(StoreStatus { trouble: Some("403".to_owned()), ..StoreStatus::default() });
+    assert!(status(&all, false).contains("-  no vote  "), "{}", status(&all, false));
+    let gamma = all.members.iter_mut().find(|member| member.name == "gamma").expect("a member");
     gamma.store = Some(StoreStatus {
         longest_ms: Some(60),
         checked_s: Some(1_790_000_000),

@@ -18,9 +18,15 @@ pub(super) fn advice(status: &Status) -> Option<String> {
     }
     // A pair starts only with both servers: a store has no vote in a cluster without a state.
     let has_started = status.this.state_version.index > 0;
-    let is_lost = |member: &&Member| {
-        member.voter && !member.votes_now() && (has_started || member.store.is_none())
+    // N9: only both servers together give a vote to a record that has none.
+    let can_return = |member: &Member| match &member.store {
+        Some(store) => {
+            let has_vote = member.incarnation.is_some() && !store.broke_its_word;
+            has_started && has_vote && !member.connected
+        }
+        None => true,
     };
+    let is_lost = |member: &&Member| member.voter && !member.votes_now() && can_return(member);
     let lost: Vec<_> = status.members.iter().filter(is_lost).map(|it| it.name.as_str()).collect();
     let (missing, names) = (quorum.needed - quorum.connected, lost.join(", "));
     let some = if lost.len() > missing as usize { format!("{missing} of ") } else { String::new() };
@@ -119,6 +125,17 @@ mod tests {
         status.this.state_version.index = 7;
         let told = advice(&status).expect("told");
         assert!(told.starts_with("bring back 1 of b, tie."), "{told}");
+        let without_vote: [fn(&mut Member); 3] = [
+            |tie| tie.incarnation = None,
+            |tie| tie.store.as_mut().expect("a store").broke_its_word = true,
+            |tie| (tie.connected, tie.vote_lost) = (true, Some("it is new".to_owned())),
+        ];
+        for change in without_vote {
+            let mut status = status.clone();
+            change(&mut status.members[2]);
+            let told = advice(&status).expect("told");
+            assert!(told.starts_with("bring back b."), "{told}");
+        }
     }
 
     #[test]
