@@ -74,6 +74,10 @@ impl Outlook {
     /// Returns whether the hooks are fast enough for an urgent demote, if that has changed.
     fn demote_speed(&mut self, status: &Status) -> Option<Result<(), String>> {
         let slow = slow_demote(&status.node, &status.this.demotes, status.this.urgent_demote_ms);
+        if slow.is_none() && status.this.demotes.iter().any(|time| !time.ok) {
+            // A demote that has failed says nothing about the speed.
+            return None;
+        }
         let was_slow = std::mem::replace(&mut self.is_slow, slow.is_some());
         (was_slow != self.is_slow).then(|| slow.map_or(Ok(()), Err))
     }
@@ -204,6 +208,9 @@ mod tests {
             status.this.urgent_demote_ms = limit;
             assert_eq!(outlook.demote_speed(&status).map(|it| it.is_ok()), is_fast, "{limit} ms");
         }
+        status.this.urgent_demote_ms = 60_000;
+        (status.this.demotes[0].urgent, status.this.demotes[0].ok) = (false, false);
+        assert_eq!(outlook.demote_speed(&status), None, "a failure is not fast");
     }
 
     #[test]

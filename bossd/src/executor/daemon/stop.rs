@@ -83,7 +83,8 @@ impl Daemon {
             let what = "the elector did not stop in time: killing it";
             warn!(message_id = journal::ELECTOR_HANGS, "{what}");
         } else {
-            warn!("the demote did not end within the timeout of the hooks: stopping at once");
+            let what = "stopping at once: the demote did not end within the timeout of the hooks";
+            info!(message_id = journal::STOPPING, "{what}");
         }
         self.stop_at_once();
     }

@@ -77,7 +77,8 @@ pub fn slow_demote(node: &str, demotes: &[DemoteTime], room_ms: u64) -> Option<S
     if let Some(failed) = demotes.iter().find(|time| time.urgent && !time.ok) {
         let (hook, took) = (&failed.hook, Span::from_millis(failed.last_ms));
         return Some(format!(
-            "{hook} of {node} failed in its last urgent demote ({took}): {REMEDY}"
+            "{hook} of {node} failed in its last urgent demote ({took}); the log says why. If it \
+             was killed, {REMEDY}"
         ));
     }
     let takes = |time: &DemoteTime| match time.urgent_ms {
