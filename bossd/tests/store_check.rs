@@ -29,9 +29,13 @@ const IGNORES_THE_CONDITION: &str = ":";
 
 /// Returns the exit status and the output.
 fn check(directory: &Path, condition: &str) -> (Option<i32>, String) {
+    check_script(directory, &STORE.replace("CONDITION", condition), 0o755)
+}
+
+fn check_script(directory: &Path, script: &str, mode: u32) -> (Option<i32>, String) {
     let program = directory.join("store");
-    fs::write(&program, STORE.replace("CONDITION", condition)).expect("ours");
-    fs::set_permissions(&program, Permissions::from_mode(0o755)).expect("ours");
+    fs::write(&program, script).expect("ours");
+    fs::set_permissions(&program, Permissions::from_mode(mode)).expect("ours");
     let address = format!("run:{} {}", program.display(), directory.join("web").display());
     let missing = directory.join("cluster.toml");
     let mut command = Command::new(env!("CARGO_BIN_EXE_bossd"));
@@ -55,6 +59,19 @@ fn a_store_can_have_a_vote_only_if_one_of_many_writers_wins() {
     let (status, said) = check(directory.path(), IGNORES_THE_CONDITION);
     // A store that could not be checked has the same status.
     assert!(status == Some(1) && said.contains("ignores If-Match"), "{said}");
+}
+
+#[test]
+fn a_program_that_cannot_be_started_is_refused_with_the_remedy() {
+    let directory = tempfile::tempdir().expect("a directory");
+    for (script, mode, remedy) in [
+        (STORE.to_owned(), 0o644, "chmod +x"),
+        (STORE.replace('\n', "\r\n"), 0o755, "carriage return"),
+        (format!("\u{feff}{STORE}"), 0o755, "byte-order mark"),
+    ] {
+        let (status, said) = check_script(directory.path(), &script, mode);
+        assert!(status != Some(0) && said.contains(remedy), "{said}");
+    }
 }
 
 #[test]

@@ -10,6 +10,7 @@ use store::{Client, Credentials, Place};
 
 use super::tls_files::read_file;
 use crate::config::{self, Attach, Config, StoreConfig};
+use crate::hooks::startable;
 use crate::ipc::store::StoreFiles;
 use crate::tls::TlsError;
 
@@ -33,10 +34,18 @@ pub fn check(config: &Config) -> Result<(), String> {
         // This connects to nothing.
         return Client::new(place, credentials, &files.ca_pem).map(drop);
     };
-    let remedy = "install it, or correct the address in cluster.toml";
-    fs::metadata(path)
-        .map(drop)
-        .map_err(|error| format!("{path}, the program of the store: {error}; {remedy}"))
+    check_program(path)
+}
+
+/// Returns why the kernel would not start the program of a store.
+pub fn check_program(path: &str) -> Result<(), String> {
+    let wrong = |why: String| format!("{path}, the program of the store: {why}");
+    let found = fs::metadata(path)
+        .map_err(|error| wrong(format!("{error}; install it, or correct the address")))?;
+    if found.mode() & 0o111 == 0 {
+        return Err(wrong(format!("it is not executable; run `chmod +x {path}`")));
+    }
+    startable::check(Path::new(path)).map_err(|why| why.to_string())
 }
 
 /// Parses the credentials for the store at `place`. A program reads its own.

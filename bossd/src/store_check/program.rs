@@ -10,6 +10,7 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt};
 use tokio::process::Command;
 
 use crate::account::{Account, Ids};
+use crate::executor::store_files;
 use crate::hooks::plan::PATH;
 use crate::hooks::trust;
 use crate::ipc::store::{complaint, object_in};
@@ -38,6 +39,7 @@ impl DirectProgramStore {
         environment: &[(&'static str, String)],
     ) -> Result<Self, String> {
         let (path, arguments) = argv.split_first().ok_or("the address names no program")?;
+        store_files::check_program(path)?;
         let ids = user.map(Account::to_change).transpose().map_err(|why| why.to_string())?;
         let (path, ids) = (PathBuf::from(path), ids.flatten());
         if ids.is_none_or(Ids::has_own_rights) {
