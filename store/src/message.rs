@@ -102,7 +102,9 @@ impl Response {
                  not exist and the key may not list the bucket"
             ),
             (404, _) => {
-                format!("the bucket does not exist ({said}): create it, or correct the address")
+                format!(
+                    "the bucket or container does not exist ({said}): create it, or correct the address"
+                )
             }
             (501, _) => format!(
                 "the store has no conditional writes ({said}): use etcd, S3, Azure or a witness on \

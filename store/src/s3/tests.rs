@@ -91,7 +91,7 @@ fn a_refusal_says_what_to_do() {
         (400, "AuthorizationHeaderMalformed", "`region = ...`"),
         (403, "AccessDenied", "may this key read and write the object"),
         (403, "RequestTimeTooSkewed", "the clock of this server is wrong"),
-        (404, "NoSuchBucket", "the bucket does not exist"),
+        (404, "NoSuchBucket", "the bucket or container does not exist"),
         (501, "NotImplemented", "no conditional writes"),
     ] {
         // Amazon repeats what it was sent. That does not get into the error.

@@ -151,6 +151,7 @@ impl StoreMember {
     ) {
         let Some(seat) = self.seat.as_mut().filter(|_| self.thread.is_some()) else { return };
         if seat.fitness.begins(now, clock::wall_s(), all_are_here) {
+            seat.log_first_check();
             self.order(StoreWork::Check);
         }
     }

@@ -1,6 +1,7 @@
 //! What this server has for one member that is a store. Another address or name gets a new seat.
 
 use election::{Moment, Node, NodeId, Proxy, StoreAnswer, StoreView};
+use tracing::info;
 
 use super::fitness::Fitness;
 use super::report::LoggedState;
@@ -48,12 +49,24 @@ impl Seat {
                 }
             }
             StoreResult::Recalled(verdict) => self.fitness.recalled(verdict),
-            StoreResult::Checked(result) => self.fitness.checked(now, result),
+            StoreResult::Checked(result) => {
+                if result.as_ref().is_ok_and(|verdict| verdict.unfit.is_none()) {
+                    info!("{} has passed its check", self.store);
+                }
+                self.fitness.checked(now, result);
+            }
         }
         if !self.fitness.is_good() {
             self.end_proxy(node);
         } else if self.proxy.is_none() {
             self.proxy = Some(Proxy::new(node, &self.store, crate::elector::seed()));
+        }
+    }
+
+    /// Logs that a check begins, unless it is a repetition.
+    pub(super) fn log_first_check(&self) {
+        if self.fitness.checked_s().is_none() && self.fitness.trouble().is_none() {
+            info!("checking {}: it has no vote for this server until that has ended", self.store);
         }
     }
 

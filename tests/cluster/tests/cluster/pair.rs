@@ -143,6 +143,9 @@ fn an_observer_learns_from_the_leader_how_the_store_is() {
     bed.start_all().expect("started");
     let boss = ready(&mut bed);
     all_say(&mut bed, "a safe cluster", |status| status.posture.level == Level::Safe);
+    for line in ["checking tie: it has no vote", "tie has passed its check"] {
+        bed.logged(boss.index, line);
+    }
     assert!(!bed.node(2).dir.join("state/store.json").exists(), "it has checked the store");
     let authority = bed.dir().join("ca");
     let create = ["token", "create", "--authority", authority.to_str().expect("plain"), "--for"];
