@@ -46,6 +46,7 @@ struct Reader {
     thread: JobThread,
     layout: &'static Layout,
     is_whole: Arc<AtomicBool>,
+    is_renewing: Arc<AtomicBool>,
 }
 
 impl WholeProgram {
@@ -73,11 +74,8 @@ impl WholeProgram {
             return;
         }
         self.again = now.plus(BETWEEN_RENEWALS);
-        // No renewal is queued behind one that waits for the disk or has failed.
-        if let Some(reader) = &self.reader
-            && reader.is_whole.swap(false, Ordering::Relaxed)
-        {
-            reader.lock(|result| result.unwrap_or_else(|why| cannot_lock(&why)));
+        if let Some(reader) = &self.reader {
+            reader.renew();
         }
     }
 
@@ -112,7 +110,8 @@ impl WholeProgram {
 
 impl Reader {
     fn start(layout: &'static Layout) -> io::Result<Self> {
-        Ok(Self { thread: JobThread::start("program")?, layout, is_whole: Arc::default() })
+        let (is_whole, is_renewing) = (Arc::default(), Arc::default());
+        Ok(Self { thread: JobThread::start("program")?, layout, is_whole, is_renewing })
     }
 
     fn lock(&self, tell: impl FnOnce(Result<(), NotInMemory>) + Send + 'static) {
@@ -121,6 +120,23 @@ impl Reader {
             let result = if is_whole.load(Ordering::Relaxed) { Ok(()) } else { layout.lock_all() };
             is_whole.store(result.is_ok(), Ordering::Relaxed);
             tell(result.map_err(NotInMemory::Refused));
+        });
+    }
+
+    /// Locks all code again, unless an earlier renewal still waits for the disk. Only the first of
+    /// several failures is logged.
+    fn renew(&self) {
+        if self.is_renewing.swap(true, Ordering::Relaxed) {
+            return;
+        }
+        let (layout, is_whole) = (self.layout, Arc::clone(&self.is_whole));
+        let is_renewing = Arc::clone(&self.is_renewing);
+        self.thread.run(move || {
+            let result = layout.lock_all();
+            if let (true, Err(errno)) = (is_whole.swap(result.is_ok(), Ordering::Relaxed), result) {
+                cannot_lock(&NotInMemory::Refused(errno));
+            }
+            is_renewing.store(false, Ordering::Relaxed);
         });
     }
 
@@ -190,8 +206,9 @@ mod tests {
         let mut program = program_in(file.as_file());
         let mapped_after = |program: &mut WholeProgram, seconds| {
             program.set_needed(Moment::default().plus(Span::from_secs(seconds)), true);
-            // This waits for the thread. It locks nothing, because all is locked already.
-            assert!(program.require(LONG)().is_ok());
+            let (done, is_done) = mpsc::channel::<()>();
+            program.reader.as_ref().expect("given").thread.run(move || drop(done));
+            assert!(is_done.recv().is_err());
             mapped_kb(file.path())
         };
         assert_eq!(mapped_after(&mut program, 0), SIZE / 1024);
@@ -201,6 +218,11 @@ mod tests {
         }
         assert_eq!(mapped_after(&mut program, 4), 0);
         assert_eq!(mapped_after(&mut program, 5), SIZE / 1024);
+        // A renewal that fails is not the last one.
+        file.as_file().set_len(0).expect("our own file");
+        assert_eq!(mapped_after(&mut program, 10), 0);
+        file.as_file().set_len(SIZE).expect("our own file");
+        assert_eq!(mapped_after(&mut program, 15), SIZE / 1024);
     }
 
     fn mapped_kb(file: &Path) -> u64 {
