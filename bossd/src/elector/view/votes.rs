@@ -18,11 +18,13 @@ pub(super) fn advice(status: &Status) -> Option<String> {
     }
     // A pair starts only with both servers: a store has no vote in a cluster without a state.
     let has_started = status.this.state_version.index > 0;
+    let lacks_server =
+        status.members.iter().any(|it| it.voter && it.store.is_none() && !it.votes_now());
     // N9: only both servers together give a vote to a record that has none.
     let can_return = |member: &Member| match &member.store {
         Some(store) => {
             let has_vote = member.incarnation.is_some() && !store.broke_its_word;
-            has_started && has_vote && !member.connected
+            has_started && (!lacks_server || (has_vote && !member.connected))
         }
         None => true,
     };
@@ -135,6 +137,9 @@ mod tests {
             change(&mut status.members[2]);
             let told = advice(&status).expect("told");
             assert!(told.starts_with("bring back b."), "{told}");
+            status.members.remove(1);
+            let told = advice(&status).expect("told");
+            assert!(told.starts_with("bring back tie."), "{told}");
         }
     }
 
