@@ -329,7 +329,7 @@ fn a_slow_demote_gets_its_time_in_a_stop() {
 fn with_three_jobs() -> Bed {
     let mut plan = with_script(with_script(jobs(), "51-job", JOB), "52-job", JOB);
     for member in &mut plan.members {
-        member.hook_timeout = "5s".to_owned();
+        "5s".clone_into(&mut member.hook_timeout);
     }
     Bed::start(&plan)
 }
