@@ -131,9 +131,11 @@ fn observers_that_are_not_members_follow_the_cluster_and_move_when_their_voter_d
     all_attached(&mut bed, Some(&boss.name));
     assert_eq!(bed.judge(Some(&next)).len(), 2, "one failover");
     // An observer does not see how long that took.
-    let history = bed.client(VOTERS).history().expect("it answers");
-    let latest = &history["entries"][0];
-    assert!(latest["epoch"] == next.epoch && latest["without_boss_ms"].is_null(), "{latest}");
+    let latest = until("the new boss in its history", || {
+        let history = bed.client(VOTERS).history().ok()?;
+        Some(history["entries"][0].clone()).filter(|latest| latest["epoch"] == next.epoch)
+    });
+    assert!(latest["without_boss_ms"].is_null(), "{latest}");
 }
 
 /// Waits until the status of a node fulfils this condition.
