@@ -20,7 +20,8 @@ struct OrdersInner<O, A, K> {
 }
 
 struct State<A> {
-    /// The number of the last order.
+    /// The number of the last order. It begins at random, because the worker can still answer the orders
+    /// of an earlier elector. Such an answer could show a vote that the store has never taken (N3).
     asked: u64,
     waiting: BTreeMap<u64, oneshot::Sender<Result<A, String>>>,
 }
@@ -35,7 +36,7 @@ impl<O, A, K> ExecutorOrders<O, A, K> {
     /// `forward` sends an order to the executor, whose answer is passed to
     /// [`answered`](Self::answered).
     pub fn new(forward: impl Fn(u64, O) -> bool + Send + Sync + 'static) -> Self {
-        let state = Mutex::new(State { asked: 0, waiting: BTreeMap::new() });
+        let state = Mutex::new(State { asked: super::seed() / 2, waiting: BTreeMap::new() });
         let known = watch::Sender::new(Arc::from([]));
         Self(Arc::new(OrdersInner { forward: Box::new(forward), state, known }))
     }
@@ -95,3 +96,32 @@ impl<O, A, K> ExecutorOrders<O, A, K> {
 
 /// Less than the time that the clients of the control socket wait.
 const PATIENCE: Span = Span::from_secs(8);
+
+#[cfg(test)]
+mod tests {
+    use tokio::sync::mpsc;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn an_answer_to_an_earlier_elector_is_not_taken_for_ones_own() {
+        let (forward, mut forwarded) = mpsc::unbounded_channel();
+        let elector = || {
+            let forward = forward.clone();
+            ExecutorOrders::<(), &str, ()>::new(move |ask, ()| forward.send(ask).is_ok())
+        };
+        let (earlier, present) = (elector(), elector());
+        let late = |_| "late".to_owned();
+        let read = tokio::select! {
+            answer = earlier.give((), late) => panic!("nobody has answered: {answer:?}"),
+            ask = forwarded.recv() => ask.expect("it is open"),
+        };
+        let worker = async {
+            let swap = forwarded.recv().await.expect("it is open");
+            present.answered(read, Ok("the result of the read"));
+            present.answered(swap, Ok("the result of the swap"));
+        };
+        let (answer, ()) = tokio::join!(present.give((), late), worker);
+        assert_eq!(answer, Ok("the result of the swap"));
+    }
+}
