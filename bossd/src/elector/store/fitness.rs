@@ -26,8 +26,8 @@ const FIRST_PAUSE: Span = Span::from_secs(5);
 const LONGEST_PAUSE: Span = Span::from_secs(3600);
 /// The longest one if the check has cost only one request.
 const WHILE_UNREACHABLE: Span = Span::from_secs(20);
-/// The pause after a check that the store has failed. It is longer than every promise: a later proxy
-/// knows nothing of the leases that rest on the answers of an earlier one.
+/// The pause after a check that the store has failed, unless that is final. It is longer than every
+/// promise: a later proxy knows nothing of the leases that rest on the answers of an earlier one.
 const AFTER_FAILED: Span = Span::from_secs(600);
 
 /// The result of a check.
@@ -38,6 +38,9 @@ pub(super) struct FitnessResult {
     pub(super) checked_s: u64,
     /// Why the store cannot have a vote.
     pub(super) unfit: Option<String>,
+    /// Several writers have won. Such a store can pass the next check by chance, so none follows.
+    #[serde(default)]
+    pub(super) is_final: bool,
     pub(super) typical_ms: u64,
     pub(super) longest_ms: u64,
 }
@@ -67,6 +70,7 @@ pub(super) async fn examine<S: Store + 'static>(
         u64::try_from(ms).unwrap_or(u64::MAX)
     };
     Ok(FitnessResult {
+        is_final: matches!(result, Err(Unfit::SeveralWinners(_))),
         address: address.to_owned(),
         checked_s: clock::wall_s(),
         typical_ms: ms(|figures| figures.typical),
@@ -81,8 +85,17 @@ pub(super) fn recall(directory: &Path, address: &str) -> Option<FitnessResult> {
     serde_json::from_str(&text).ok().filter(|verdict: &FitnessResult| verdict.address == address)
 }
 
-/// Keeps a verdict durably.
+/// Keeps a verdict durably. If the disk has no room for a bad one, the good one before it is gone too.
 pub(super) fn keep(directory: &Path, verdict: &FitnessResult) -> io::Result<()> {
+    write(directory, verdict).inspect_err(|_| {
+        if verdict.unfit.is_some() {
+            // The caller logs the first error.
+            let _ = fs::remove_file(directory.join(FILE));
+        }
+    })
+}
+
+fn write(directory: &Path, verdict: &FitnessResult) -> io::Result<()> {
     let temporary = directory.join(TEMPORARY);
     let mut file =
         OpenOptions::new().create(true).truncate(true).write(true).mode(0o600).open(&temporary)?;
@@ -159,12 +172,12 @@ impl Fitness {
         wall_s: u64,
         all_are_here: impl FnOnce() -> bool,
     ) -> bool {
-        let is_recent = |verdict: &FitnessResult| {
-            verdict.unfit.is_none() && wall_s.abs_diff(verdict.checked_s) < WEEK
+        let stands = |verdict: &FitnessResult| {
+            verdict.is_final || verdict.unfit.is_none() && wall_s.abs_diff(verdict.checked_s) < WEEK
         };
         if self.is_busy
             || !self.again.over_when_either(now)
-            || self.verdict.as_ref().is_some_and(is_recent)
+            || self.verdict.as_ref().is_some_and(stands)
             || (self.is_good() && !all_are_here())
         {
             return false;
@@ -174,8 +187,16 @@ impl Fitness {
     }
 
     /// Returns why the store has failed its last check.
-    pub(super) fn unfit(&self) -> Option<&str> {
-        self.verdict.as_ref()?.unfit.as_deref()
+    pub(super) fn unfit(&self) -> Option<String> {
+        let FitnessResult { unfit, is_final, .. } = self.verdict.as_ref()?;
+        let why = unfit.as_ref()?;
+        Some(if *is_final {
+            format!(
+                "{why}. If it was repaired, remove {FILE} from the state directory and restart bossd"
+            )
+        } else {
+            why.clone()
+        })
     }
 
     /// Returns why nothing is known about the store.
@@ -195,13 +216,18 @@ impl Fitness {
 
 #[cfg(test)]
 mod tests {
+    use std::cell::RefCell;
+
+    use ::store::{Failure, Object, Swap};
+    use tokio::task::LocalSet;
+
     use super::*;
 
     const NOW_S: u64 = 2_000_000_000;
 
     fn verdict(checked_s: u64, unfit: Option<&str>) -> FitnessResult {
         let (address, unfit) = ("s3:https://127.0.0.1:9/a/b".to_owned(), unfit.map(str::to_owned));
-        FitnessResult { address, checked_s, unfit, typical_ms: 40, longest_ms: 70 }
+        FitnessResult { address, checked_s, unfit, is_final: false, typical_ms: 40, longest_ms: 70 }
     }
 
     fn no_answer() -> Result<FitnessResult, NoVerdict> {
@@ -265,9 +291,53 @@ mod tests {
         fitness.checked(at(2), no_answer());
         assert!(fitness.is_good(), "it has not failed");
         assert!(fitness.begins(at(60), NOW_S + WEEK, || true));
-        fitness.checked(at(61), Ok(verdict(NOW_S + WEEK, Some("two writers have won"))));
-        assert_eq!((fitness.is_good(), fitness.unfit()), (false, Some("two writers have won")));
+        fitness.checked(at(61), Ok(verdict(NOW_S + WEEK, Some("it forgets"))));
+        assert_eq!((fitness.is_good(), fitness.unfit().as_deref()), (false, Some("it forgets")));
         assert!(!fitness.begins(at(600), NOW_S + WEEK, || true));
         assert!(fitness.begins(at(661), NOW_S + WEEK, || true), "it may have been mended");
+    }
+
+    /// Checks the condition, and writes only after other writers have checked it too.
+    #[derive(Default)]
+    struct Racy(RefCell<Option<Object>>);
+
+    impl Store for Racy {
+        async fn read(&self) -> Result<Option<Object>, Failure> {
+            Ok(self.0.borrow().clone())
+        }
+
+        async fn swap(&self, expected: Option<&str>, bytes: &[u8]) -> Result<Swap, Failure> {
+            if self.0.borrow().as_ref().map(|object| object.tag.as_str()) != expected {
+                return Ok(Swap::Changed);
+            }
+            tokio::task::yield_now().await;
+            let tag = String::from_utf8_lossy(bytes).into_owned();
+            self.0.replace(Some(Object { tag: tag.clone(), bytes: bytes.to_vec() }));
+            Ok(Swap::Done(tag))
+        }
+    }
+
+    #[tokio::test]
+    async fn a_store_with_several_winners_gets_no_further_chance_until_an_operator_gives_it() {
+        let check = examine(Rc::new(Racy::default()), "run:/bin/store web");
+        let verdict = LocalSet::new().run_until(check).await.expect("a verdict");
+        let directory = tempfile::tempdir().expect("a directory");
+        keep(directory.path(), &verdict).expect("ours");
+        let mut fitness = Fitness::new();
+        fitness.recalled(recall(directory.path(), &verdict.address));
+        assert!(!fitness.begins(at(WEEK), verdict.checked_s + 2 * WEEK, || true));
+        assert!(fitness.unfit().is_some_and(|why| why.contains("remove store.json")));
+    }
+
+    #[test]
+    fn a_good_verdict_does_not_outlast_a_bad_one_that_cannot_be_written() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let good = verdict(NOW_S, None);
+        keep(directory.path(), &good).expect("ours");
+        fs::create_dir(directory.path().join(TEMPORARY)).expect("ours");
+        keep(directory.path(), &good).expect_err("a directory is in the way");
+        assert_eq!(recall(directory.path(), &good.address), Some(good.clone()));
+        keep(directory.path(), &verdict(NOW_S, Some("it forgets"))).expect_err("the same");
+        assert_eq!(recall(directory.path(), &good.address), None);
     }
 }

@@ -94,7 +94,7 @@ impl Seat {
         let mut view = self.proxy.as_ref().map_or_else(StoreView::default, |proxy| proxy.view(now));
         let unknown = || self.fitness.trouble().map(str::to_owned);
         view.trouble = trouble.or(view.trouble).or_else(unknown);
-        let unfit = self.fitness.unfit().map(str::to_owned);
+        let unfit = self.fitness.unfit();
         let (checked_s, typical) = (self.fitness.checked_s(), self.fitness.typical());
         let mut facts = StoreFacts { view, unfit, checked_s, typical };
         self.told.tell(now, &self.store, &facts);

@@ -161,11 +161,14 @@ impl OpenRecord {
         let object = object.map_err(NoVerdict::Unreachable)?;
         let verdict = fitness::examine(Rc::new(object), &self.access.text.place).await?;
         let (directory, kept) = (helpers.directory.clone(), verdict.clone());
-        let written = spawn_blocking(move || fitness::keep(&directory, &kept)).await;
-        if let Ok(Err(error)) = written {
-            info!(
-                "the next start repeats the check of the store, because {FILE} is not kept: {error}"
-            );
+        let written = spawn_blocking(move || {
+            if let Err(error) = fitness::keep(&directory, &kept) {
+                info!("the next start will not know of this check of the store: {FILE}: {error}");
+            }
+        });
+        // A store that has failed loses its vote at once, also if the disk hangs.
+        if verdict.unfit.is_none() {
+            let _ = written.await;
         }
         Ok(verdict)
     }

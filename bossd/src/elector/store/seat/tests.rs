@@ -18,7 +18,14 @@ fn seat() -> Seat {
 
 fn verdict(unfit: Option<&str>) -> FitnessResult {
     let unfit = unfit.map(str::to_owned);
-    FitnessResult { address: seat().address, checked_s: 1, unfit, typical_ms: 1, longest_ms: 2 }
+    FitnessResult {
+        address: seat().address,
+        checked_s: 1,
+        unfit,
+        is_final: false,
+        typical_ms: 1,
+        longest_ms: 2,
+    }
 }
 
 #[test]
