@@ -55,8 +55,9 @@ impl Response {
                 "the object is too long for a record: choose another key".to_owned(),
             )),
             (200, _) => Ok(Some(Object { tag: self.tag(tag)?, bytes: self.body.clone() })),
+            // A proxy without a route says 404 too, but without a code. If that counted as a lost record,
+            // a server that is alone could not use the record again (N10).
             (404, "NoSuchKey" | "BlobNotFound") => Ok(None),
-            (404, "") if self.body.is_empty() => Ok(None),
             _ => Err(self.failure()),
         }
     }
@@ -101,6 +102,9 @@ impl Response {
                  object, and is the clock right? S3 and Google also say this if the object does \
                  not exist and the key may not list the bucket"
             ),
+            (404, "") => "the answer is 404 without an error code, as from a proxy that does not \
+                          find the store: check the address, and what is between"
+                .to_owned(),
             (404, _) => {
                 format!(
                     "the bucket or container does not exist ({said}): create it, or correct the address"

@@ -85,6 +85,17 @@ fn an_unclear_answer_is_never_taken_for_a_refusal() {
 }
 
 #[test]
+fn a_proxy_without_a_route_does_not_say_that_the_object_is_gone() {
+    for body in ["", "404 page not found"] {
+        let result = S3::object(&response(404, "", body));
+        assert!(
+            matches!(&result, Err(Failure::Refused(why)) if why.contains("proxy")),
+            "{result:?}"
+        );
+    }
+}
+
+#[test]
 fn a_refusal_says_what_to_do() {
     for (status, code, remedy) in [
         (301, "PermanentRedirect", "use the address of the bucket's own region"),
