@@ -22,6 +22,7 @@ const MOST_HEADERS: usize = 64;
 const MOST_BODY: usize = 2 * MOST_BYTES;
 
 /// How to encrypt, and the name that the certificate must have.
+#[derive(Clone)]
 pub(crate) struct Tls {
     pub(crate) connector: TlsConnector,
     pub(crate) name: ServerName<'static>,

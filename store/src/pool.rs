@@ -2,13 +2,15 @@
 
 use std::io;
 use std::net::SocketAddr;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use rustls::{AlertDescription, ClientConfig, RootCertStore};
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, ServerName};
-use tokio::time::Instant;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, timeout};
 use tokio_rustls::TlsConnector;
 
 use crate::Failure;
@@ -19,12 +21,16 @@ use crate::place::Place;
 pub(crate) const KEEP: Duration = Duration::from_secs(60);
 /// As many connections are kept as the check of a store has writers. Otherwise there is only one.
 const MOST: usize = 32;
+/// The time after which the next address is tried beside those before, as in RFC 8305.
+const SLOW: Duration = Duration::from_millis(250);
 
 pub(crate) struct Pool {
     host: String,
     tls: Option<Tls>,
     addresses: Mutex<Vec<SocketAddr>>,
     kept: Arc<Mutex<Vec<Kept>>>,
+    /// The store has answered, so the scheme of its address is right.
+    has_answered: AtomicBool,
 }
 
 struct Kept {
@@ -40,13 +46,14 @@ impl Pool {
             // A name has its addresses from the caller.
             addresses: Mutex::new(place.host().parse::<SocketAddr>().into_iter().collect()),
             kept: Arc::default(),
+            has_answered: AtomicBool::new(false),
         })
     }
 
     /// Without new addresses the former ones stay: the name server may be what was lost.
     pub(crate) fn set_addresses(&self, addresses: Vec<SocketAddr>) {
         if !addresses.is_empty() {
-            *lock(&self.addresses) = addresses;
+            *lock(&self.addresses) = alternating(addresses);
         }
     }
 
@@ -60,8 +67,9 @@ impl Pool {
         }
     }
 
-    /// Keeps a connection for a while if it can be used again.
+    /// Takes back a connection after an answer, and keeps it for a while if it can be used again.
     pub(crate) fn keep(&self, mut connection: Connection) {
+        self.has_answered.store(true, Ordering::Relaxed);
         if !connection.is_idle() {
             return;
         }
@@ -79,26 +87,37 @@ impl Pool {
         });
     }
 
-    /// Connects to the first address that accepts it. `turn` tells with which one to begin, so that
-    /// a second attempt does not wait for the same host.
+    /// Connects to the first address that accepts it. The next address is tried when one has failed or
+    /// is [`SLOW`]. `turn` tells with which one to begin, so that a second attempt does not wait for the
+    /// same host.
     pub(crate) async fn connect(&self, turn: usize) -> Result<Connection, Failure> {
         let addresses = lock(&self.addresses).clone();
         let mut failure = Failure::Unknown(format!("no IP address of {} is known", self.host));
-        for address in addresses.iter().cycle().skip(turn).take(addresses.len()) {
-            match Connection::open(*address, self.tls.as_ref()).await {
-                Ok(connection) => return Ok(connection),
-                Err(error) => failure = self.why_not(*address, &error),
+        let mut left = addresses.iter().copied().cycle().skip(turn).take(addresses.len());
+        let mut opening = JoinSet::new();
+        loop {
+            if let Some(address) = left.next() {
+                let tls = self.tls.clone();
+                opening
+                    .spawn(async move { (address, Connection::open(address, tls.as_ref()).await) });
+            }
+            let Ok(ended) = timeout(SLOW, opening.join_next()).await else { continue };
+            match ended.map(|ended| ended.expect("it neither panics nor is aborted")) {
+                Some((_, Ok(connection))) => return Ok(connection),
+                Some((address, Err(error))) => failure = self.why_not(address, &error),
+                None => return Err(failure),
             }
         }
-        Err(failure)
     }
 
     /// Returns the failure for a request without a valid answer. A server that expects TLS sends an
     /// alert, a text without a length, or nothing.
     pub(crate) fn no_answer(&self, error: &io::Error) -> Failure {
-        let hint = match self.tls {
-            Some(_) => "",
-            None => "; if it expects encryption, the address needs https://",
+        let may_need_tls = self.tls.is_none() && !self.has_answered.load(Ordering::Relaxed);
+        let hint = if may_need_tls {
+            "; if it expects encryption, the address needs https://"
+        } else {
+            ""
         };
         Failure::Unknown(format!("no answer from the store: {error}{hint}"))
     }
@@ -120,6 +139,19 @@ impl Pool {
             _ => Failure::Unknown(format!("cannot connect to {host} at {address}: {error}")),
         }
     }
+}
+
+/// Lets IPv4 and IPv6 take turns, because the way to all addresses of one kind can be broken.
+fn alternating(addresses: Vec<SocketAddr>) -> Vec<SocketAddr> {
+    let mut counts = [0, 0];
+    let place = |address: SocketAddr| {
+        let count = &mut counts[usize::from(address.is_ipv6())];
+        *count += 1;
+        (*count, address)
+    };
+    let mut places: Vec<_> = addresses.into_iter().map(place).collect();
+    places.sort_by_key(|(place, _)| *place);
+    places.into_iter().map(|(_, address)| address).collect()
 }
 
 pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -146,4 +178,18 @@ fn tls(name: &str, ca_pem: &[u8]) -> Result<Tls, String> {
     let name = ServerName::try_from(name.to_owned())
         .map_err(|_| format!("{name} cannot be the name in a certificate"))?;
     Ok(Tls { connector: TlsConnector::from(Arc::new(config)), name })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_two_kinds_of_addresses_take_turns_and_keep_their_order() {
+        let list = |text: &str| text.split(' ').map(|it| it.parse().unwrap()).collect::<Vec<_>>();
+        assert_eq!(
+            alternating(list("[::1]:3 [::1]:2 [::1]:1 127.0.0.1:5 127.0.0.1:4")),
+            list("[::1]:3 127.0.0.1:5 [::1]:2 127.0.0.1:4 [::1]:1")
+        );
+    }
 }

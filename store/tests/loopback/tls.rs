@@ -48,6 +48,16 @@ async fn a_server_with_a_known_certificate_is_asked() {
 }
 
 #[tokio::test]
+async fn addresses_that_say_nothing_do_not_hide_one_that_answers() {
+    let (server, certificate) = start();
+    let client = client(&server, &certificate).unwrap();
+    let silent = [(); 3].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
+    let silent = silent.iter().map(|listener| listener.local_addr().unwrap());
+    client.set_addresses(silent.chain([server.address]).collect());
+    assert_eq!(client.read().await, Ok(None));
+}
+
+#[tokio::test]
 async fn a_server_with_an_unknown_certificate_gets_no_request() {
     let (server, _) = start();
     let (_, another) = start();
