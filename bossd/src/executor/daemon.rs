@@ -84,6 +84,8 @@ pub struct Daemon {
     stopping: Stopping,
     /// What follows if the demote of a stop fails.
     after_failure: AfterFailure,
+    /// How often SIGTERM has arrived. The daemon can also end for reasons of its own.
+    told_to_stop: u8,
     /// An elector of this daemon has served.
     serving: bool,
     reloads: Reloads,
@@ -199,6 +201,7 @@ impl Daemon {
             restart_at: None,
             stopping: Stopping::No,
             after_failure: AfterFailure::End,
+            told_to_stop: 0,
             serving: false,
             reloads: Reloads::default(),
             tls_watch: TlsWatch::default(),

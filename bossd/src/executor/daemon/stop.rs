@@ -39,8 +39,10 @@ impl Daemon {
     /// Handles SIGTERM: stops in order the first time, at once the second time.
     pub(super) fn handle_terminate(&mut self, now: Moment) {
         // X7: no start follows a stop.
-        self.after_failure = AfterFailure::retry_unless(self.stopping != Stopping::No);
-        if self.stopping == Stopping::No {
+        self.told_to_stop = self.told_to_stop.saturating_add(1);
+        let ends = self.told_to_stop > 1 || self.environment.is_clean_up;
+        self.after_failure = AfterFailure::retry_unless(ends);
+        if !ends {
             self.machine.borrow_mut().retry_anew(now);
         }
         match (self.stopping, &self.elector) {

@@ -4,7 +4,7 @@ use std::fs::{self, OpenOptions};
 use std::io::Write;
 use std::os::unix::process::ExitStatusExt;
 
-use harness::{Acting, Bed, Seen, boot_ns, bossd, until};
+use harness::{Acting, Bed, Seen, boot_ns, bossd, plan, until};
 use nix::sys::signal::{Signal, kill};
 
 use crate::hooks_under_fire::{JOB, does, jobs, wrote};
@@ -323,6 +323,29 @@ fn a_slow_demote_gets_its_time_in_a_stop() {
     bed.node(boss.index).stop();
     let ended = bed.gone(boss.index);
     assert_eq!(ended.and_then(|it| it.code()), Some(0));
+}
+
+/// A bossd that gives up leaves the retry to its next start, but none follows a stop.
+#[test]
+fn a_slow_demote_gets_its_time_in_a_stop_of_a_bossd_that_gives_up() {
+    let mut bed = Bed::start(&with_long_window(with_script(plan(&["alpha"]), "50-job", JOB)));
+    let mut boss = bed.boss();
+    for _ in 0..4 {
+        kill(bed.elector_of(0), Signal::SIGKILL).expect("killed");
+        boss = bed.boss_after(&boss);
+    }
+    let (executor, log) = (bed.node(0).executor().expect("it runs"), bed.node(0).log());
+    let stops_it = format!(
+        "[ -n \"$BOSS_URGENT\" ] || {{ echo $PPID >\"$d/ended\"; exit 0; }}\n\
+         until grep -q 'bossd gives up' '{}'; do sleep 0.02; done\n\
+         ! mkdir \"$d/once\" || kill {executor}; sleep 600\n",
+        log.display()
+    );
+    does(&bed, 0, "demote", &stops_it);
+    kill(bed.elector_of(0), Signal::SIGKILL).expect("killed");
+    bed.gone(0);
+    // The stand-in of a unit would not retry.
+    assert_eq!(wrote(&bed, 0, "ended"), [executor.to_string()]);
 }
 
 /// Starts three servers with three hooks. With [`SLOW`], each of them needs most of the timeout.
