@@ -93,7 +93,7 @@ fn peer(note: &Note) -> Option<&NodeId> {
         | Note::HeldOff { node: member, .. }
         | Note::HoldOffEnded { node: member }
         | Note::UnknownIncarnation { node: member, .. }
-        | Note::NewLife { node: member }
+        | Note::NewLife { node: member, .. }
         | Note::Readmitted { node: member, .. }
         | Note::CorruptTerm { node: member, .. }
         | Note::Unpromised { by: member, .. }

@@ -270,11 +270,12 @@ impl Node {
             may.then(|| (name.clone(), kind, changed))
         });
         let Some((node, kind, changed)) = found else { return };
+        let is_record = changed.find(&node).is_some_and(|member| member.address.is_store());
         next.change().members = changed;
         if kind.votes() {
             self.note(Note::Readmitted { node, kind });
         } else {
-            self.note(Note::NewLife { node });
+            self.note(Note::NewLife { node, is_record });
         }
     }
 

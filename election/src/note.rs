@@ -72,8 +72,9 @@ pub enum Note {
     UnknownIncarnation { node: NodeId, incarnation: Incarnation, known: Option<Incarnation> },
     /// The cluster knows another state directory of this node.
     NotReadmitted { known: Option<Incarnation>, way_back: WayBack },
-    /// A member has a new state directory, and is an observer until it has the cluster state (M5).
-    NewLife { node: NodeId },
+    /// A member has a new state directory or record, and is an observer until it has the cluster state
+    /// (M5).
+    NewLife { node: NodeId, is_record: bool },
     /// That member has its vote again (M5).
     Readmitted { node: NodeId, kind: Kind },
     /// This leader has shared out the roles anew (G3).
@@ -264,7 +265,12 @@ impl fmt::Display for Note {
                  does not vote. Put the old state directory back",
                 known_as(*known)
             ),
-            Self::NewLife { node } => write!(
+            Self::NewLife { node, is_record: true } => write!(
+                f,
+                "{node} has a new record in its store: it is an observer until that has the cluster \
+                 state"
+            ),
+            Self::NewLife { node, is_record: false } => write!(
                 f,
                 "{node} has a new state directory: it is an observer until it has the cluster state"
             ),

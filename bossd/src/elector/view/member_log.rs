@@ -181,7 +181,8 @@ fn changed(was: &Member, now: &Member) -> Vec<(&'static str, String)> {
     if has_new_disk {
         // M5: the change of the kind belongs to it.
         let vote = now.returns_as.map(|_| ", and gets its vote back soon");
-        let text = format!("has a new state directory{}", vote.unwrap_or_default());
+        let what = if now.address.is_store() { "record" } else { "state directory" };
+        let text = format!("has a new {what}{}", vote.unwrap_or_default());
         found.push((NEW_DISK, text));
     } else if was.kind != now.kind && was.returns_as == Some(now.kind) {
         found.push(("kind", format!("is up to date and votes: {kind}")));
@@ -311,5 +312,11 @@ mod tests {
         let again = list(vec![("alpha", voter(9)), ("beta", restored), ("delta", voter(4))]);
         assert_eq!(said(&after, &again)[0], "beta is up to date and votes: voter");
         assert_eq!(said(&again, &again), Vec::<String>::new());
+        let [old, new] = [1, 2].map(|life| {
+            let record = Member::new(Address::Store("run:/bin/store".to_owned()), Kind::Witness, 0);
+            let record = Member { incarnation: Some(Incarnation(life)), ..record };
+            list(vec![("alpha", voter(1)), ("beta", voter(2)), ("tie", record)])
+        });
+        assert_eq!(said(&old, &new), ["tie has a new record"]);
     }
 }

@@ -43,7 +43,7 @@ pub(super) fn all() -> Vec<Note> {
         Note::DiskRecovered,
         Note::LettingGoFailed { epoch },
         Note::LeaseViolated { by: node.clone(), term },
-        Note::NewLife { node: node.clone() },
+        Note::NewLife { node: node.clone(), is_record: false },
         Note::Readmitted { node, kind: Kind::Voter },
         Note::NoMember,
         Note::FoundedAnew { term, is_member: true },
