@@ -5,7 +5,7 @@ mod own_addresses;
 
 use std::fmt::Write as _;
 use std::io::{self, Write as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use crate::args::Checking;
 use crate::config::{Clashes, HooksConfig};
@@ -45,9 +45,6 @@ pub fn run(path: &Path, how: &Checking) -> u8 {
         if how.elsewhere { HooksReport::elsewhere(&config) } else { report(&config) };
     let processes = (!how.elsewhere).then(sys::processes);
     let mut text = format!("{}{text}", config::report(&config, processes));
-    if let Some(other) = &other {
-        text = format!("This machine is not a member, so this is the check for {other}.\n{text}");
-    }
     // This is still in the section about hooks.
     if let Some((target, what)) = (!how.elsewhere).then(|| outlived(&config)).flatten() {
         let _ = writeln!(text, "  {target:<22} {what}");
@@ -77,6 +74,7 @@ pub fn run(path: &Path, how: &Checking) -> u8 {
         let fence = config.cluster.state.timing.fence;
         wrong.extend(HooksConfig::check_processes(fence, processes).err());
     }
+    text.insert_str(0, &verdict(&config.files, other.as_deref(), wrong.is_empty()));
     // A write error means that a pager was closed.
     let _ = io::stdout().write_all(text.as_bytes());
     if wrong.is_empty() {
@@ -84,6 +82,19 @@ pub fn run(path: &Path, how: &Checking) -> u8 {
     }
     print_error(&wrong.join("\n"));
     sysexits::CONFIG
+}
+
+/// Returns the beginning of the report. `other` is the member that is checked in place of this machine.
+fn verdict(files: &[PathBuf], other: Option<&str>, is_ready: bool) -> String {
+    let other = other
+        .map(|other| format!("This machine is not a member, so this is the check for {other}.\n"));
+    let names: Vec<_> = files.iter().map(|file| file.display().to_string()).collect();
+    let result = match (is_ready, files.len()) {
+        (true, 1) => "is valid",
+        (true, _) => "are valid",
+        (false, _) => "can be read, but the check has failed. The errors follow this report",
+    };
+    format!("{}{} {result}.\n", other.unwrap_or_default(), names.join(" and "))
 }
 
 fn print_error(text: &str) {

@@ -15,7 +15,6 @@ use super::{Attach, ClusterConfig, Config, HooksConfig, OnFenceFailure, Repeat};
 /// is for this one.
 pub fn report(config: &Config, processes: Option<u64>) -> String {
     let mut report = ReportText(String::new());
-    report.files(config);
     report.members(config);
     report.quorum(&config.cluster.state.members);
     report.roles(config);
@@ -53,12 +52,6 @@ pub fn present_members(file: &ClusterConfig, present: &ClusterConfig) -> Option<
 struct ReportText(String);
 
 impl ReportText {
-    fn files(&mut self, config: &Config) {
-        let files: Vec<_> = config.files.iter().map(|file| file.display().to_string()).collect();
-        let verb = if files.len() == 1 { "is" } else { "are" };
-        let _ = writeln!(self.0, "{} {verb} valid.", files.join(" and "));
-    }
-
     fn members(&mut self, config: &Config) {
         let (cluster, node) = (&config.cluster, &config.node);
         let state = &cluster.state;

@@ -5,8 +5,7 @@ use super::*;
 #[test]
 fn the_report_tells_what_is_survived_and_what_to_expect() {
     let report = config::report(&valid(&with(""), None), Some(1_000));
-    let expected = "cluster.toml is valid.
-
+    let expected = "
 cluster
   name                   web
   this server            \

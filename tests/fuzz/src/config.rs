@@ -31,7 +31,7 @@ pub fn run(bytes: &[u8]) {
 /// A valid configuration must work in reports, comparisons and at the start of a node.
 fn fits(config: &Config) {
     let report = config::report(config, None);
-    assert!(report.contains("valid"), "{report}");
+    assert!(report.contains(&config.cluster.name), "{report}");
     let state = &config.cluster.state;
     let canonical = canonical_of(&config.cluster.name, state);
     assert_eq!(canonical, config.cluster.canonical);

@@ -44,9 +44,11 @@ fn a_check_fails_without_certificates_unless_they_are_on_another_machine() {
     let server = Server::new();
     let (status, said) = server.check(&[]);
     assert_eq!(status, Some(0), "{said}");
+    assert!(said.lines().next().is_some_and(|line| line.ends_with(" valid.")), "{said}");
     fs::remove_dir_all(server.at("tls")).expect("ours");
     let (status, said) = server.check(&[]);
     assert_eq!(status, Some(78), "{said}");
+    assert!(said.lines().next().is_some_and(|line| line.contains("has failed")), "{said}");
     assert!(said.contains("tls/ca.crt") && said.contains("bossctl install-bundle"), "{said}");
     let (status, said) = server.check(&["--elsewhere"]);
     assert_eq!(status, Some(0), "{said}");
