@@ -232,6 +232,16 @@ fn odd_states_are_degraded_each_with_its_reason() {
 }
 
 #[test]
+fn a_member_that_has_stopped_is_not_said_to_have_wrong_hooks() {
+    let mut status = well();
+    status.members[2].hooks_ok = Some(false);
+    expect(&status, Degraded, "gamma cannot run its hooks");
+    status.members[2].connected = false;
+    let said = format!("{:?}", judge(&status));
+    assert!(!said.contains("cannot run its hooks"), "{said}");
+}
+
+#[test]
 fn scripts_and_systemd_units_are_compared_separately() {
     let mut status = well();
     for member in &mut status.members {
