@@ -104,6 +104,11 @@ impl Readiness {
         self.began = None;
     }
 
+    /// Returns whether the last check has found no problem.
+    pub(super) fn is_in_order(&self) -> bool {
+        self.known == Some(Ok(()))
+    }
+
     /// Returns the state for a new elector. Returns `None` while the first check runs, but not for
     /// longer than [`AT_START`] if a disk does not answer.
     pub(super) fn ready(&mut self, now: Moment) -> Option<Result<(), String>> {

@@ -23,7 +23,7 @@ mod role;
 pub mod sequence;
 mod tasks;
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
 use election::{Epoch, Executor, Moment, Span};
@@ -109,6 +109,10 @@ pub(super) struct Transitions {
     next: Option<Next>,
     /// A `follow` that waits for its turn.
     follow: Option<HookFacts>,
+    /// The last `follow`, until something replaces it.
+    followed: Option<HookFacts>,
+    /// When that is repeated, if the hooks could not be called.
+    follow_again: Rc<Cell<Option<Moment>>>,
     /// The epoch whose promote hooks have succeeded, until something ends it.
     promoted: Option<Epoch>,
     /// A `reassert` that waits for its turn.
@@ -165,6 +169,8 @@ impl Transitions {
             started: None,
             next: None,
             follow: None,
+            followed: None,
+            follow_again: Rc::default(),
             promoted: None,
             reassert: None,
             reassert_after: Moment::default(),
@@ -242,7 +248,7 @@ impl Transitions {
 
     /// Runs the `stop` hooks.
     pub(super) fn stop(&mut self) {
-        self.follow = None;
+        (self.follow, self.followed) = (None, None);
         self.members.stop();
         self.messages.stop();
         self.start(Next::Stop);

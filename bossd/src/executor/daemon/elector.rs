@@ -142,6 +142,9 @@ impl Daemon {
         } else if let Some(ready) = self.readiness.look_again(now) {
             self.tell(ToElector::Ready(ready));
         }
+        if self.readiness.is_in_order() && self.stopping == Stopping::No {
+            self.transitions.repeat_missed_follow(now);
+        }
         if let Some(hooks) = self.readiness.new_report() {
             self.tell(hooks);
         }
