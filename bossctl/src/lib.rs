@@ -68,7 +68,7 @@ fn dispatch(args: &Args) -> Result<Exit, Failure> {
         Verb::Config(args::Config::Check(check)) => verbs::config::check(check),
         Verb::Store(args::Store::Check(check)) => verbs::store::check(check),
         Verb::Reload(reload) => verbs::request_reload::reload(&args.daemon()?, reload),
-        Verb::Ca(ca) => verbs::ca::ca(ca),
+        Verb::Ca(ca) => verbs::ca::ca(args, ca),
         Verb::Token(token) => verbs::token::token(&args.daemon()?, token),
         Verb::Join(join) => verbs::join::join(join),
         Verb::InstallBundle(install) => verbs::install::install(install),

@@ -63,6 +63,9 @@ pub enum Ca {
         /// Directory of the authority, as in [tls] authority [default: /etc/boss/ca]
         #[arg(long, value_name = "DIR")]
         dir: Option<PathBuf>,
+        /// Do it although observers are attached, which then cannot connect any more
+        #[arg(long)]
+        force: bool,
     },
     /// Show a certificate, or the certificates in a directory
     Show {

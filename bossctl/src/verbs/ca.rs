@@ -2,13 +2,16 @@
 
 use std::io;
 
-use crate::args::Ca;
+use control::model::Status;
+
+use super::connect;
+use crate::args::{Args, Ca};
 use crate::ca;
 use crate::exit::{Exit, Failure};
 use crate::instances::Server;
 
 /// Creates or shows keys and certificates.
-pub fn ca(args: &Ca) -> Result<Exit, Failure> {
+pub fn ca(all: &Args, args: &Ca) -> Result<Exit, Failure> {
     let mut out = io::stdout().lock();
     // Returns a directory of the cluster on this server.
     let own = |instance: Option<&str>, directory: &str| {
@@ -37,8 +40,11 @@ pub fn ca(args: &Ca) -> Result<Exit, Failure> {
                 ca::renew(&request, key, &mut out)
             })
         }
-        Ca::Replace { instance, dir } => {
+        Ca::Replace { instance, dir, force } => {
             let dir = dir.clone().map_or_else(|| own(instance.as_deref(), "ca"), Ok)?;
+            if !force {
+                spare_observers(all)?;
+            }
             ca::replace(&dir, &mut out)
         }
         Ca::Show { instance, path } => {
@@ -48,4 +54,20 @@ pub fn ca(args: &Ca) -> Result<Exit, Failure> {
     }
     .map_err(Failure::Ca)?;
     Ok(Exit::Done)
+}
+
+/// Refuses a replacement if the bossd on this server knows of attached observers. It would change only
+/// the members. Without a running bossd, nothing is known.
+fn spare_observers(args: &Args) -> Result<(), Failure> {
+    let status = || -> Option<Status> {
+        serde_json::from_value(connect(&args.daemon().ok()?).ok()?.status().ok()?).ok()
+    };
+    match status().map_or(0, |status| status.observers.attached) {
+        0 => Ok(()),
+        count => Err(Failure::No(format!(
+            "this would lock out the attached observers ({count}), because only members get the new \
+             authority. Replace it by hand on all servers: see bossctl(8), AUTHORITY. With --force, \
+             each observer needs new certificates and an empty state directory afterwards"
+        ))),
+    }
 }

@@ -1,7 +1,8 @@
 //! Servers that follow the cluster without being members: they attach to the voters, move to another one
 //! when theirs dies, and run their hooks. The cluster itself does not notice them.
 
-use std::fs;
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt;
 
 use bossctl::playground::cluster::Plan;
 use control::message::Say;
@@ -9,7 +10,8 @@ use control::model::{Level, Status};
 use harness::{Bed, Seen, http, observers, until};
 
 use crate::hooks_under_fire::{ctl, wrote};
-use crate::steps::quick;
+use crate::reloading::reload;
+use crate::steps::{quick, replace_authority_by_hand};
 use crate::with_script;
 
 const VOTERS: usize = 3;
@@ -195,6 +197,44 @@ fn observers_follow_a_cluster_whose_voters_are_all_replaced() {
     fs::write(bed.node(off).config(), without(&all, &["alpha", "beta"])).expect("written");
     crate::steps::restart(&mut bed, off);
     says(&mut bed, off, "it follows the voters of its new file", follows);
+}
+
+#[test]
+fn an_observer_is_told_the_boss_when_its_hooks_are_in_order_again() {
+    let plan = with_script(quick(&["alpha", "web-1"]), "50-tells", TELLS);
+    let mut bed = Bed::prepare_at(&plan, &observers::places(2));
+    attach(&bed);
+    bed.start_node(1).expect("started");
+    bed.status_of(1);
+    let broken = bed.node(1).dir.join("hooks.d/60-broken");
+    fs::write(&broken, "#!/bin/sh\r\n").expect("ours");
+    fs::set_permissions(&broken, Permissions::from_mode(0o755)).expect("ours");
+    bed.start_node(0).expect("started");
+    bed.logged(1, "follow hooks do not run");
+    fs::remove_file(broken).expect("ours");
+    until("the call that was missed", || {
+        wrote(&bed, 1, "told").iter().any(|line| line == "boss alpha").then_some(())
+    });
+}
+
+#[test]
+fn an_authority_is_replaced_by_hand_while_observers_are_attached() {
+    let mut bed = Bed::prepare_at(&quick(&["alpha", "web-1"]), &observers::places(2));
+    attach(&bed);
+    bed.start_all().expect("started");
+    let boss = bed.boss();
+    says(&mut bed, 0, "the observer is attached", |status| status.observers.attached == 1);
+    let (old, new) = (bed.dir().join("ca"), bed.dir().join("new-ca"));
+    let replace = ["ca", "replace", "--dir", old.to_str().expect("plain")];
+    let (code, said) = ctl(&bed, 0, &replace);
+    assert!(code == Some(1) && said.contains("lock out the attached observers (1)"), "{said}");
+    assert!(!old.join("ca.next.crt").exists());
+    // Nobody signs with this directory.
+    assert_eq!(ctl(&bed, 0, &[&replace[..], &["--force"]].concat()).0, Some(0));
+
+    replace_authority_by_hand(&bed, &new, |index| assert!(reload(&bed, index).taken));
+    crate::steps::restart(&mut bed, 1);
+    bed.agree_on(&boss);
 }
 
 #[test]

@@ -2,11 +2,8 @@
 //! between them can be cut while both reach the store.
 
 use std::fs::{self, Permissions};
-use std::io;
 use std::os::unix::fs::PermissionsExt;
-use std::path::Path;
 
-use bossctl::ca;
 use bossctl::playground::cluster::Plan;
 use control::model::{Kind, Level, Member, Standing, Status};
 use harness::store::{Mood, StoreServer, TIE, is_free, with_record};
@@ -14,7 +11,7 @@ use harness::{Acting, Bed, agreed, until};
 
 use crate::hooks_under_fire::ctl;
 use crate::reloading::reload;
-use crate::steps::{all_say, nobody_acts, renewals, stop_all};
+use crate::steps::{all_say, nobody_acts, renewals, replace_authority_by_hand, stop_all};
 
 /// In the credentials, and nowhere else.
 const SECRET: &str = "hunter2hunter3";
@@ -266,25 +263,13 @@ fn demotes_after(fault: impl FnOnce(&StoreServer)) {
 #[test]
 fn the_other_server_takes_over_just_after_the_authority_was_replaced() {
     let (store, mut bed, boss) = start();
-    let (old, new) = (bed.dir().join("ca"), bed.dir().join("new-ca"));
-    ca::init(&new, "test", &mut io::sink()).expect("made");
-    let pem = |dir: &Path| fs::read_to_string(dir.join("ca.crt")).expect("made");
-    let step = |change: &dyn Fn(&str, &Path)| {
-        for index in 0..bed.size() {
-            let (node, before) = (bed.node(index), store.count("PUT web"));
-            change(&node.name, &node.dir.join("tls"));
-            assert!(reload(&bed, index).taken);
-            if index == boss.index {
-                until("a new signature", || (store.count("PUT web") > before).then_some(()));
-            }
+    replace_authority_by_hand(&bed, &bed.dir().join("new-ca"), |index| {
+        let before = store.count("PUT web");
+        assert!(reload(&bed, index).taken);
+        if index == boss.index {
+            until("a new signature", || (store.count("PUT web") > before).then_some(()));
         }
-    };
-    step(&|_, tls| fs::write(tls.join("ca.crt"), pem(&old) + &pem(&new)).expect("ours"));
-    step(&|node, tls| {
-        let request = ca::Issue { node, dir: &new, to: Some(tls), addresses: &[] };
-        ca::renew(&request, ca::RenewKey::Keep, &mut io::sink()).expect("renewed");
     });
-    step(&|_, tls| fs::write(tls.join("ca.crt"), pem(&new)).expect("ours"));
     assert_eq!(ready(&mut bed), boss);
 
     bed.host_dies(boss.index);

@@ -2,6 +2,8 @@
 //! nodes, and waits for what all of them report.
 
 use std::os::unix::process::ExitStatusExt;
+use std::path::Path;
+use std::{fs, io};
 
 use control::client::ClientError;
 use control::interface::{Done, Drain, Refusal, RefusalKind, Undrain};
@@ -9,6 +11,7 @@ use control::model::{Drained, Phase, Standing, Status};
 use harness::{Acting, Bed, Seen, agreed};
 use nix::sys::signal::Signal;
 
+use bossctl::ca;
 use bossctl::playground::cluster::Plan;
 
 /// Plans voters of these names. These tests lose many bosses, and each loss takes the promise and
@@ -168,4 +171,25 @@ pub(crate) fn wall_ahead_ns() -> u64 {
     let wall = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
     let wall = u64::try_from(wall.expect("after 1970").as_nanos()).expect("until 2554");
     wall - harness::boot_ns()
+}
+
+/// Takes the steps of bossctl(8) to an authority that is made in `new`. `reload` follows each change of
+/// a node's files.
+pub(crate) fn replace_authority_by_hand(bed: &Bed, new: &Path, reload: impl Fn(usize)) {
+    ca::init(new, "test", &mut io::sink()).expect("made");
+    let pem = |dir: &Path| fs::read_to_string(dir.join("ca.crt")).expect("made");
+    let both = pem(&bed.dir().join("ca")) + &pem(new);
+    let step = |change: &dyn Fn(&str, &Path)| {
+        for index in 0..bed.size() {
+            let node = bed.node(index);
+            change(&node.name, &node.dir.join("tls"));
+            reload(index);
+        }
+    };
+    step(&|_, tls| fs::write(tls.join("ca.crt"), &both).expect("ours"));
+    step(&|node, tls| {
+        let request = ca::Issue { node, dir: new, to: Some(tls), addresses: &[] };
+        ca::renew(&request, ca::RenewKey::Keep, &mut io::sink()).expect("renewed");
+    });
+    step(&|_, tls| fs::write(tls.join("ca.crt"), pem(new)).expect("ours"));
 }
