@@ -18,7 +18,8 @@ pub enum Attach {
 /// Other servers do not connect to such an observer. No member can have the port 0.
 const NOWHERE: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 0);
 
-pub(super) fn nowhere() -> String {
+/// Returns the address that such an observer has in its own list.
+pub fn nowhere() -> String {
     NOWHERE.to_string()
 }
 
@@ -73,6 +74,8 @@ mod tests {
         assert_eq!((alpha.node.attach, alpha.discovery.broadcast), (Attach::Accepts, true));
         let web = config("web-7", file, None).expect("valid");
         assert_eq!((web.node.attach, web.node.listen.as_str()), (Attach::Follows, "127.0.0.1:0"));
+        let copy = crate::config::cluster_toml("web", &web.cluster.state);
+        assert!(copy.contains("alpha") && !copy.contains("web-7"), "{copy}");
         assert!(!web.discovery.broadcast, "it would be added as a member");
         let kind = |name: &str| {
             let member = web.cluster.state.members.find(&NodeId::new(name));

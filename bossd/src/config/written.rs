@@ -8,6 +8,7 @@ use election::{
     WhenAllFail,
 };
 
+use super::attach::real_members;
 use super::check::prefer_words;
 use super::role::share_line;
 
@@ -34,7 +35,7 @@ fn head(name: &str) -> String {
 
 /// Adds all members except one, in the order in which they have joined.
 fn add_members(text: &mut String, state: &ClusterState, except: Option<&NodeId>) {
-    let mut oldest_first: Vec<_> = state.members.iter().collect();
+    let mut oldest_first: Vec<_> = real_members(&state.members).collect();
     oldest_first.sort_by_key(|(name, member)| (member.joined, *name));
     for (name, member) in oldest_first.into_iter().filter(|(name, _)| Some(*name) != except) {
         let kind = member.returns_as.unwrap_or(member.kind);

@@ -165,7 +165,10 @@ pub fn sum<'l>(lists: impl IntoIterator<Item = (String, &'l ObserverList)>) -> O
     }
     sum.names.sort_unstable();
     // One that has just moved is at two members for a moment.
+    let listed = sum.names.len();
     sum.names.dedup();
+    let twice = u32::try_from(listed - sum.names.len()).unwrap_or(u32::MAX);
+    sum.attached = sum.attached.saturating_sub(twice);
     sum
 }
 
@@ -198,6 +201,8 @@ mod tests {
         assert_eq!((all.attached, all.in_trouble, all.at.len()), (2, 1, 2));
         assert_eq!(all.names, ["web-1", "web-2"]);
         assert_eq!(all.troubled[0].text, "web-1: its disk is full");
+        let moved = sum(["alpha", "gamma"].map(|member| (member.to_owned(), &*lists[0].1)));
+        assert_eq!(moved.attached, 1, "one member has not yet told that it has left");
         beta.set("web-2", second, None);
         assert_eq!(beta.tell(), Some((1, 0)));
         assert_eq!(beta.told().bytes, None);

@@ -386,7 +386,7 @@ impl Office {
             return Err(format!(
                 "{name} was removed from cluster {cluster}, so its certificate is refused: run \
                  `bossctl member add` on a member to take it back, or issue a certificate with \
-                 another name"
+                 another name and empty its state directory"
             ));
         }
         Ok(())

@@ -3,6 +3,7 @@
 //! observer a [`Report`] when it has changed.
 
 use std::io;
+use std::net::SocketAddr;
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -70,10 +71,10 @@ pub enum End {
     #[error("{}", in_words(.0))]
     Io(#[from] io::Error),
     #[error(
-        "its TCP port cannot be reached ({0}). Does bossd run there with `attach = true`, and do the \
+        "TCP port {0} cannot be reached ({1}). Does bossd run there with `attach = true`, and do the \
          firewalls let TCP through?"
     )]
-    Unreachable(io::Error),
+    Unreachable(SocketAddr, io::Error),
     #[error("the other side sent {0}")]
     Frame(#[from] FrameError),
     #[error("the other side sent an invalid message: {0}")]
@@ -95,6 +96,8 @@ fn in_words(error: &io::Error) -> String {
         format!("its certificate {why}")
     } else if let Some(alert) = text.strip_prefix("received fatal alert: ") {
         format!("it refuses the certificate of this server ({alert}): see `bossd --check` here")
+    } else if text.starts_with("received corrupt message") {
+        "it does not answer with TLS: is this the port of its section [[member]]?".to_owned()
     } else {
         text
     }

@@ -8,6 +8,7 @@ use control::model::{
 use super::causes::presence;
 use super::text::Html;
 use super::verdict::boss;
+use crate::config::nowhere;
 use crate::elector::http::View;
 use crate::elector::view::member_log::BACK;
 
@@ -111,7 +112,8 @@ fn roles(page: &mut Html, status: &Status) {
 fn row(page: &mut Html, view: &View<'_>, member: &Member, has_roles: bool) {
     let (class, word) = state(view, member);
     page.raw("<tr id=\"member-").text(&member.name).raw("\"><th scope=\"row\">");
-    page.text(&member.name).raw("<small>").text(&member.address).raw("</small></th>\n");
+    let address = if member.address == nowhere() { "attached" } else { &member.address };
+    page.text(&member.name).raw("<small>").text(address).raw("</small></th>\n");
     page.raw("<td class=\"").raw(class).raw("\">").raw(word);
     remarks(page, view, member);
     if has_roles {

@@ -60,7 +60,7 @@ impl Link {
     pub async fn run(self) {
         let (ending, why) = match self.carry().await {
             Ok(()) => (Ending::Other, "the connection has ended".to_owned()),
-            Err(end @ End::Unreachable(_)) => (Ending::Unreachable, end.to_string()),
+            Err(end @ End::Unreachable(..)) => (Ending::Unreachable, end.to_string()),
             Err(end) => (Ending::Other, end.to_string()),
         };
         self.tell(Heard::Ended(ending, why)).await;
@@ -93,7 +93,7 @@ impl Link {
                 }
             }
         }
-        let best = errors.into_iter().max_by_key(|end| !matches!(end, End::Unreachable(_)));
+        let best = errors.into_iter().max_by_key(|end| !matches!(end, End::Unreachable(..)));
         Err(best.unwrap_or(End::Silent))
     }
 
@@ -151,7 +151,8 @@ pub async fn introduce(
     let identity = Identity::new(&own.cluster, member).map_err(|error| refused(&error))?;
     let name = ServerName::try_from(identity.dns_name()).map_err(|error| refused(&error))?;
     let stream = timeout(CONNECTING, TcpStream::connect(address)).await;
-    let stream = stream.unwrap_or(Err(ErrorKind::TimedOut.into())).map_err(End::Unreachable)?;
+    let stream = stream.unwrap_or(Err(ErrorKind::TimedOut.into()));
+    let stream = stream.map_err(|error| End::Unreachable(address, error))?;
     // Each frame is one packet. An error has no consequence.
     let _ = stream.set_nodelay(true);
     let mut stream = TlsConnector::from(client).connect(name, stream).await?;

@@ -19,6 +19,12 @@ impl ExplainedNode<'_> {
         if own.ending {
             return Some(format!("{name} gives up the role {}, epoch {}", own.name, own.epoch));
         }
+        if name == self.status.node && !self.status.members.iter().any(|member| member.leader) {
+            return Some(format!(
+                "{name} had the role {}, epoch {}, but a role ends within seconds if no leader is known",
+                own.name, own.epoch
+            ));
+        }
         let change = history.members.iter().find(|it| it.member == name && it.event == ROLE);
         let since = change.map(|it| format!(" since {}", utc(it.at_s))).unwrap_or_default();
         let rule = roles.iter().find(|role| role.name == own.name);

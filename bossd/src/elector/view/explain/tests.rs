@@ -331,6 +331,14 @@ fn the_role_of_a_node_is_explained_or_why_it_has_none() {
     let status = picture.status_mut();
     status.roles.clear();
     assert_eq!(of(&picture, "gamma").role, None);
+
+    let mut picture = all_well();
+    let status = picture.status_mut();
+    status.members.iter_mut().for_each(|member| member.leader = false);
+    "gamma".clone_into(&mut status.node);
+    assert_eq!(role(&picture, "alpha"), alpha, "it may know a leader");
+    "alpha".clone_into(&mut picture.status_mut().node);
+    assert!(role(&picture, "alpha").starts_with("alpha had the role green"));
 }
 
 #[test]
