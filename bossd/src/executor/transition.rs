@@ -15,6 +15,7 @@ mod keepalived_state;
 mod lines;
 mod members_hooks;
 mod message;
+mod missed;
 mod notify;
 pub mod outcome;
 mod pipes;
@@ -23,7 +24,7 @@ mod role;
 pub mod sequence;
 mod tasks;
 
-use std::cell::{Cell, RefCell};
+use std::cell::RefCell;
 use std::rc::Rc;
 
 use election::{Epoch, Executor, Moment, Span};
@@ -47,6 +48,7 @@ use fault::FaultHooks;
 use keepalived_state::KeepalivedState;
 use members_hooks::{MembersCall, MembersHooks};
 use message::MessageHooks;
+use missed::MissedCalls;
 use tasks::TaskOrders;
 
 /// How long a promote waits for the hooks' files. If their disk does not answer, the promote fails
@@ -109,10 +111,7 @@ pub(super) struct Transitions {
     next: Option<Next>,
     /// A `follow` that waits for its turn.
     follow: Option<HookFacts>,
-    /// The last `follow`, until something replaces it.
-    followed: Option<HookFacts>,
-    /// When that is repeated, if the hooks could not be called.
-    follow_again: Rc<Cell<Option<Moment>>>,
+    missed: MissedCalls,
     /// The epoch whose promote hooks have succeeded, until something ends it.
     promoted: Option<Epoch>,
     /// A `reassert` that waits for its turn.
@@ -169,8 +168,7 @@ impl Transitions {
             started: None,
             next: None,
             follow: None,
-            followed: None,
-            follow_again: Rc::default(),
+            missed: MissedCalls::default(),
             promoted: None,
             reassert: None,
             reassert_after: Moment::default(),
@@ -248,7 +246,8 @@ impl Transitions {
 
     /// Runs the `stop` hooks.
     pub(super) fn stop(&mut self) {
-        (self.follow, self.followed) = (None, None);
+        self.follow = None;
+        self.missed.forget_follow();
         self.members.stop();
         self.messages.stop();
         self.start(Next::Stop);
@@ -267,13 +266,15 @@ impl Transitions {
                 self.promoted = success.then_some(epoch);
             }
             (Running::Notify { cancel }, Outcome::Notified | Outcome::Stopped) => {
-                self.fault.ended(*cancel.borrow());
-                self.role.hooks_ended(*cancel.borrow());
+                let end = self.missed.ended(*cancel.borrow());
+                self.fault.ended(end);
+                self.role.hooks_ended(end);
             }
             (Running::Members { cancel, call }, Outcome::Notified) => {
-                self.members.ended(call, *cancel.borrow());
+                self.members.ended(call, self.missed.ended(*cancel.borrow()));
             }
-            (Running::Message { .. }, Outcome::Notified) => {}
+            // A message is not repeated.
+            (Running::Message { .. }, Outcome::Notified) => self.missed.is_refused.set(false),
             (Running::Demote { epoch, began_urgent, limit }, Outcome::Demoted { success }) => {
                 self.failed_demotes = if *success { 0 } else { self.failed_demotes + 1 };
                 if *success {

@@ -143,7 +143,7 @@ impl Daemon {
             self.tell(ToElector::Ready(ready));
         }
         if self.readiness.is_in_order() && self.stopping == Stopping::No {
-            self.transitions.repeat_missed_follow(now);
+            self.transitions.repeat_missed(now);
         }
         if let Some(hooks) = self.readiness.new_report() {
             self.tell(hooks);

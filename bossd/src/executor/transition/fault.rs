@@ -4,6 +4,7 @@
 
 use election::{Epoch, Moment, Span};
 
+use super::missed::CallEnd;
 use super::{Outcome, Running, Transitions};
 use crate::clock;
 use crate::executor::health::{Illness, ServerHealth};
@@ -22,6 +23,8 @@ pub(super) struct FaultHooks {
     known: Illness,
     /// What the running hooks are told.
     told: Option<Illness>,
+    /// What they really know, if they have missed the last call.
+    before_missed: Option<Illness>,
     present: Illness,
     /// When it became so.
     since: Moment,
@@ -36,12 +39,14 @@ impl FaultHooks {
     }
 
     /// Handles the end of hooks that only inform.
-    pub(super) fn ended(&mut self, were_cancelled: bool) {
-        if let Some(told) = self.told.take()
-            && !were_cancelled
-        {
-            self.known = told;
-        }
+    pub(super) fn ended(&mut self, end: CallEnd) {
+        let Some(told) = self.told.take().filter(|_| end != CallEnd::Cancelled) else { return };
+        let before = self.before_missed.unwrap_or(self.known);
+        (self.known, self.before_missed) = (told, (end == CallEnd::Missed).then_some(before));
+    }
+
+    pub(super) fn repeat_missed(&mut self) {
+        self.known = self.before_missed.take().unwrap_or(self.known);
     }
 }
 

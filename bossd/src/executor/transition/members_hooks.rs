@@ -11,6 +11,7 @@ use tokio::sync::watch;
 use tracing::debug;
 
 use super::disks::does_not_answer;
+use super::missed::CallEnd;
 use super::outcome::{Cut, HookOutcome, Step};
 use super::sequence::{run_notify_before, tell_failure};
 use super::{Outcome, PATIENCE, Running, Transitions};
@@ -30,6 +31,8 @@ pub(super) struct MembersHooks {
     known: Option<Vec<ListedMember>>,
     /// The newest list, until its turn comes.
     waiting: Option<MembersCall>,
+    /// The last call, if they have missed it, and the list that they really know.
+    missed: Option<(MembersCall, Option<Vec<ListedMember>>)>,
     /// The earliest time for the next call.
     after: Moment,
     failing: Failing,
@@ -46,11 +49,20 @@ pub(super) struct MembersCall {
 
 impl MembersHooks {
     /// Handles the end of a call.
-    pub(super) fn ended(&mut self, call: MembersCall, was_cancelled: bool) {
-        if was_cancelled {
+    pub(super) fn ended(&mut self, call: MembersCall, end: CallEnd) {
+        if end == CallEnd::Cancelled {
             self.waiting.get_or_insert(call);
-        } else {
-            self.known = Some(call.members);
+            return;
+        }
+        let before = self.known.replace(call.members.clone());
+        let before = self.missed.take().map_or(before, |(_, earlier)| earlier);
+        self.missed = (end == CallEnd::Missed).then_some((call, before));
+    }
+
+    pub(super) fn repeat_missed(&mut self) {
+        if let Some((call, known)) = self.missed.take() {
+            self.known = known;
+            self.waiting.get_or_insert(call);
         }
     }
 
@@ -139,6 +151,7 @@ impl Transitions {
             (self.runner.clone(), self.outcomes.clone(), self.machine.clone());
         let (config, survivors, disks) =
             (self.config.clone(), self.survivors.clone(), self.disks());
+        let is_refused = self.missed.is_refused.clone();
         let (cancel, mut cancelled) = watch::channel(false);
         tokio::task::spawn_local(async move {
             let found = tokio::select! {
@@ -152,6 +165,7 @@ impl Transitions {
             let hooks = found.unwrap_or_else(|problem| {
                 // The regular check of the hooks logs this as an error.
                 debug!("{problem}: {} hooks do not run", event.as_str());
+                is_refused.set(true);
                 Vec::new()
             });
             let calls = plan(event, &hooks, &facts, None, &[]);

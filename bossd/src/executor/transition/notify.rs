@@ -18,26 +18,15 @@ use crate::journal;
 
 /// At most one `reassert` runs in this time, so that an unstable link does not keep the hooks busy.
 pub(super) const BETWEEN_REASSERTS: Span = Span::from_secs(5);
-/// The shortest time before a `follow` is repeated. By then the check of the hooks has found the problem
-/// too, if it still exists.
-const BETWEEN_FOLLOWS: Span = Span::from_secs(3);
 
 impl Transitions {
     /// Another node is boss: calls the `follow` hooks when it is their turn.
     pub(crate) fn follow(&mut self, facts: HookFacts) {
-        (self.follow, self.followed) = (Some(facts), None);
+        self.follow = Some(facts);
+        self.missed.forget_follow();
         self.interrupt_members();
         self.interrupt_role();
         self.start_follow();
-    }
-
-    /// The hooks are in order: repeats the last `follow` if they could not be called for it. Otherwise
-    /// they would stay with a former boss.
-    pub(crate) fn repeat_missed_follow(&mut self, now: Moment) {
-        let is_due = self.follow_again.get().is_some_and(|at| at.over_when_either(now));
-        if let Some(facts) = self.followed.take_if(|_| is_due) {
-            self.follow(facts);
-        }
     }
 
     /// This node is still boss: calls the `reassert` hooks when it is their turn. If several wait,
@@ -87,8 +76,7 @@ impl Transitions {
         let free = matches!(self.running, Running::Nothing) && self.machine.borrow().is_idle();
         if let Some(facts) = self.follow.take_if(|_| free) {
             let epoch = Epoch(facts.epoch.unwrap_or_default());
-            self.followed = Some(facts.clone());
-            self.follow_again.set(None);
+            self.missed.following = Some(facts.clone());
             self.facts = facts;
             self.set_role(Role::Follower);
             self.notify(HookEvent::Follow, epoch, self.state_at_rest(), Outcome::Notified);
@@ -119,7 +107,7 @@ impl Transitions {
         let (config, survivors) = (self.config.clone(), self.survivors.clone());
         let (disks, keepalived, facts) = (self.disks(), self.keepalived.clone(), facts.clone());
         let is_known = self.started.is_some();
-        let again = (event == HookEvent::Follow).then(|| self.follow_again.clone());
+        let is_refused = self.missed.is_refused.clone();
         let readers = (event == HookEvent::Stop).then(|| self.readers_to_end());
         let started = started.map(<[Hook]>::to_vec);
         let (cancel, mut cancelled) = watch::channel(false);
@@ -166,9 +154,7 @@ impl Transitions {
                         "{problem}: {} hooks do not run",
                         event.as_str()
                     );
-                    if let Some(again) = again {
-                        again.set(Some(clock::now().plus(BETWEEN_FOLLOWS)));
-                    }
+                    is_refused.set(true);
                     Vec::new()
                 }
             };

@@ -19,7 +19,8 @@ impl Transitions {
     /// Runs the promote hooks of `epoch`. A running `follow` is ended first, and a waiting one is
     /// dropped because it names a former boss.
     pub(crate) fn promote(&mut self, epoch: Epoch) {
-        (self.follow, self.followed) = (None, None);
+        self.follow = None;
+        self.missed.forget_follow();
         (self.promoted, self.reassert) = (None, None);
         self.nothing_started();
         self.set_role(Role::Neither);

@@ -7,6 +7,7 @@ mod keepalived;
 mod left_over;
 mod members_hooks;
 mod messages;
+mod missed;
 mod reassert;
 mod role;
 

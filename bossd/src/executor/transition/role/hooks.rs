@@ -14,6 +14,7 @@ use super::RoleKeeper;
 use crate::config::Config;
 use crate::executor::record::Record;
 use crate::executor::record::records::Records;
+use crate::executor::transition::missed::CallEnd;
 use crate::executor::transition::{Running, Transitions};
 use crate::executor::worker::messages::OwnRole;
 use crate::hooks::plan::HookEvent;
@@ -25,6 +26,8 @@ pub(super) struct RoleHooks {
     known: Option<OwnRole>,
     /// A call was interrupted, or is under way.
     in_doubt: bool,
+    /// The last call was missed. The record stays until it is made.
+    has_missed: bool,
     /// What the running hooks are told.
     told: Option<ToldRole>,
     record: Option<(Records, Record)>,
@@ -51,7 +54,9 @@ impl RoleHooks {
 
     /// Removes the record, because the role is over and the hooks know that.
     pub(super) fn forget(&self) {
-        self.write(Record::forget);
+        if !self.has_missed {
+            self.write(Record::forget);
+        }
     }
 
     fn write(&self, write: impl FnOnce(&Record) -> io::Result<()> + Send + 'static) {
@@ -87,16 +92,21 @@ impl RoleKeeper {
     }
 
     /// Handles the end of hooks that only inform.
-    pub(in crate::executor::transition) fn hooks_ended(&mut self, were_cancelled: bool) {
+    pub(in crate::executor::transition) fn hooks_ended(&mut self, end: CallEnd) {
         let Some(ToldRole(told)) = self.hooks.told.take() else { return };
-        if were_cancelled {
+        if end == CallEnd::Cancelled {
             return;
         }
         (self.hooks.known, self.hooks.in_doubt) = (told, false);
+        self.hooks.has_missed = end == CallEnd::Missed;
         // The hooks may have taken longer than the end of the role.
         if self.hooks.known.is_none() && self.held.is_none() && self.ending.is_none() {
             self.hooks.forget();
         }
+    }
+
+    pub(in crate::executor::transition) fn repeat_missed(&mut self) {
+        self.hooks.in_doubt |= self.hooks.has_missed;
     }
 }
 

@@ -7,7 +7,7 @@ use super::*;
 use crate::executor::health::ServerHealth;
 
 /// A bench with a check that decides and one with a weight. Its hook logs the event and the state.
-fn bench(more: &str) -> Bench {
+pub(super) fn bench(more: &str) -> Bench {
     let mut bench = Bench::new();
     bench.configure(
         "[[check]]\nname = \"web\"\nprocess = \"x\"\n\
@@ -19,14 +19,20 @@ fn bench(more: &str) -> Bench {
 
 impl Queue {
     /// Sets the result of a check, and calls the hooks if it is their turn after so many seconds.
-    fn check(&mut self, health: &mut ServerHealth, name: &str, state: CheckState, after_s: u64) {
+    pub(super) fn check(
+        &mut self,
+        health: &mut ServerHealth,
+        name: &str,
+        state: CheckState,
+        after_s: u64,
+    ) {
         let (name, kind) = (name.to_owned(), "process".to_owned());
         let said = (state == CheckState::Failing).then(|| "it is gone".to_owned());
         health.set(Check { name, kind, state, weight: None, since_s: 0, said });
         self.health(health, after_s);
     }
 
-    fn health(&mut self, health: &ServerHealth, after_s: u64) {
+    pub(super) fn health(&mut self, health: &ServerHealth, after_s: u64) {
         self.transitions.start_fault(clock::now().plus(Span::from_secs(after_s)), health);
     }
 

@@ -11,7 +11,7 @@ const TELLS: &str = "echo \"$1 $BOSS_REASON\" >>@/log";
 
 impl Queue {
     /// Stores this presence of beta and gamma, and starts the hooks if it is their turn.
-    fn members(&mut self, beta: Presence, gamma: Presence) {
+    pub(super) fn members(&mut self, beta: Presence, gamma: Presence) {
         let list = [("beta", beta), ("gamma", gamma)].map(|(name, presence)| ListedMember {
             name: name.to_owned(),
             entry: "voter at 10.0.0.2:26770".to_owned(),
@@ -23,7 +23,7 @@ impl Queue {
     }
 
     /// Starts the hooks as if so many pauses had passed.
-    fn later(&mut self, pauses: u64) {
+    pub(super) fn later(&mut self, pauses: u64) {
         self.transitions.start_members(clock::now().plus(BETWEEN_CALLS.times(pauses)));
     }
 }

@@ -11,19 +11,19 @@ const TELLS: &str = "echo $1 $BOSS_ROLE $BOSS_ROLE_EPOCH >>@/log";
 
 impl Queue {
     /// Gives this node the role green until then.
-    fn takes(&mut self, epoch: u64, until: Moment) {
+    pub(super) fn takes(&mut self, epoch: u64, until: Moment) {
         let (role, until, fence_ns) = ("green".to_owned(), until.into(), FENCE.as_nanos());
         let order = RoleOrder::Take { role, epoch, until, fence_ns };
         self.transitions.handle_role(clock::now(), order);
         assert_eq!(self.looks(), None);
     }
 
-    fn drops(&mut self, epoch: u64) {
+    pub(super) fn drops(&mut self, epoch: u64) {
         self.transitions.handle_role(clock::now(), RoleOrder::Drop { epoch });
     }
 
     /// Does what the loop does after each event. Returns the epoch of a role that is over.
-    fn looks(&mut self) -> Option<u64> {
+    pub(super) fn looks(&mut self) -> Option<u64> {
         let now = clock::now();
         self.transitions.end_role_in_time(now);
         self.transitions.start_role(now, false);
