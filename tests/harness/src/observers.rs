@@ -32,3 +32,13 @@ pub fn attach(bed: &Bed) {
         fs::write(&file, text.replace("[node]\n", "[node]\nattach = true\n")).expect("written");
     }
 }
+
+/// Returns a cluster.toml without the members whose names begin with one of these.
+pub fn without(text: &str, names: &[&str]) -> String {
+    let is_one = |part: &&str| {
+        names.iter().any(|name| part.starts_with(&format!("[[member]]\nname = \"{name}")))
+    };
+    let rest = text.split("\n\n").filter(|part| !is_one(part)).collect::<Vec<_>>().join("\n\n");
+    assert_ne!(rest, text);
+    rest
+}

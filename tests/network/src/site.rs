@@ -86,8 +86,8 @@ pub fn plan(hosts: usize) -> Plan {
 }
 
 /// Returns the names of the hosts in their order.
-pub fn names() -> [&'static str; 5] {
-    ["alpha", "beta", "gamma", "delta", "epsilon"]
+pub fn names() -> [&'static str; 6] {
+    ["alpha", "beta", "gamma", "delta", "epsilon", "zeta"]
 }
 
 impl Site {

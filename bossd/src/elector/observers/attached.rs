@@ -163,13 +163,18 @@ pub fn sum<'l>(lists: impl IntoIterator<Item = (String, &'l ObserverList)>) -> O
             sum.at.push(AttachedAt { member, attached: *attached });
         }
     }
-    sum.names.sort_unstable();
     // One that has just moved is at two members for a moment.
-    let listed = sum.names.len();
-    sum.names.dedup();
-    let twice = u32::try_from(listed - sum.names.len()).unwrap_or(u32::MAX);
-    sum.attached = sum.attached.saturating_sub(twice);
+    sum.attached = sum.attached.saturating_sub(once_each(&mut sum.names, |name| name));
+    sum.in_trouble = sum.in_trouble.saturating_sub(once_each(&mut sum.troubled, |it| &it.name));
     sum
+}
+
+/// Sorts a list, and removes the entries whose name was there before. Returns their number.
+fn once_each<T>(list: &mut Vec<T>, name: impl Fn(&T) -> &String) -> u32 {
+    let listed = list.len();
+    list.sort_by(|one, other| name(one).cmp(name(other)));
+    list.dedup_by(|one, other| name(one) == name(other));
+    u32::try_from(listed - list.len()).unwrap_or(u32::MAX)
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -202,7 +207,8 @@ mod tests {
         assert_eq!(all.names, ["web-1", "web-2"]);
         assert_eq!(all.troubled[0].text, "web-1: its disk is full");
         let moved = sum(["alpha", "gamma"].map(|member| (member.to_owned(), &*lists[0].1)));
-        assert_eq!(moved.attached, 1, "one member has not yet told that it has left");
+        let counts = (moved.attached, moved.in_trouble, moved.troubled.len());
+        assert_eq!(counts, (1, 1, 1), "one member has not yet told that it has left");
         beta.set("web-2", second, None);
         assert_eq!(beta.tell(), Some((1, 0)));
         assert_eq!(beta.told().bytes, None);

@@ -36,6 +36,8 @@ use crate::{clock, journal, sys};
 pub const THREAD: &str = "observers";
 /// The most observers of one member. Each has a descriptor and about 10 kB.
 pub const MOST: usize = 4_096;
+/// The descriptors that observers must leave. Without one for its state file, the elector would end.
+const RESERVED: u64 = 512;
 /// At most 200 handshakes in a second, so that a thousand observers leave the processor to the election.
 const BETWEEN_HANDSHAKES: Duration = Duration::from_millis(5);
 /// The connections that wait for that in the kernel.
@@ -164,7 +166,8 @@ pub(super) async fn serve(
 }
 
 async fn accept(listener: tokio::net::TcpListener, office: Arc<Office>) {
-    let places = Arc::new(Semaphore::new(MOST));
+    let most = getrlimit(Resource::RLIMIT_NOFILE).map_or(MOST, |(limit, _)| most_with(limit));
+    let places = Arc::new(Semaphore::new(most));
     let mut files = office.own.tls.clone();
     files.mark_changed();
     let mut acceptor = None;
@@ -216,7 +219,7 @@ async fn accept(listener: tokio::net::TcpListener, office: Arc<Office>) {
                 if let Some(missed) = lines.take(clock::now()) {
                     warn!(
                         message_id = journal::TOO_MANY_OBSERVERS,
-                        "{MOST} observers are attached here, and no more can be: see MANY OBSERVERS \
+                        "{most} observers are attached here, and no more can be: see MANY OBSERVERS \
                          in bossd(8) ({missed} more before it)"
                     );
                 }
@@ -224,6 +227,11 @@ async fn accept(listener: tokio::net::TcpListener, office: Arc<Office>) {
         }
         sleep(BETWEEN_HANDSHAKES).await;
     }
+}
+
+/// Returns how many observers a process with this limit of descriptors accepts.
+fn most_with(descriptors: u64) -> usize {
+    usize::try_from(descriptors.saturating_sub(RESERVED)).map_or(MOST, |left| left.min(MOST))
 }
 
 /// An observer that was accepted.

@@ -7,6 +7,7 @@ use std::os::unix::fs::PermissionsExt;
 use bossctl::playground::cluster::Plan;
 use control::message::Say;
 use control::model::{Level, Status};
+use harness::observers::without;
 use harness::{Bed, Seen, http, observers, until};
 
 use crate::hooks_under_fire::{ctl, wrote};
@@ -38,16 +39,6 @@ fn attach(bed: &Bed) {
         fs::write(bed.node(index).config(), without(&text, &["web-"])).expect("written");
     }
     observers::attach(bed);
-}
-
-/// Returns a cluster.toml without the members whose names begin with one of these.
-fn without(text: &str, names: &[&str]) -> String {
-    let is_one = |part: &&str| {
-        names.iter().any(|name| part.starts_with(&format!("[[member]]\nname = \"{name}")))
-    };
-    let rest = text.split("\n\n").filter(|part| !is_one(part)).collect::<Vec<_>>().join("\n\n");
-    assert_ne!(rest, text);
-    rest
 }
 
 /// Waits until all members that run count every observer once, and none at a member that is away.

@@ -154,6 +154,25 @@ impl Merged {
 
     /// Handles news of a member. If they are about the leader, a heartbeat is due.
     pub fn hear(&mut self, member: &str, frame: Frame) -> Result<Vec<PeerEvent>, SchemaError> {
+        let mut events = self.take(member, frame)?;
+        events.extend(self.better_view(member));
+        Ok(events)
+    }
+
+    /// Lets the view of this member count if it knows a leader, and the present viewer does not: that one
+    /// may be cut off from the others. Only a member that has just spoken is chosen, because one whose
+    /// host is lost seems to know the leader for a while.
+    fn better_view(&mut self, member: &str) -> Option<PeerEvent> {
+        let viewer = self.sources.get(self.viewer.as_ref()?)?;
+        let source = self.sources.get(member)?;
+        let is_better = viewer.leader.is_none() && source.leader.is_some();
+        let presence = source.presence.clone().filter(|_| is_better)?;
+        let view = received(member, source.incarnation, members::kind::PRESENCE, presence);
+        self.viewer = Some(member.to_owned());
+        Some(view)
+    }
+
+    fn take(&mut self, member: &str, frame: Frame) -> Result<Vec<PeerEvent>, SchemaError> {
         self.news += 1;
         let (cluster, news) = (self.cluster, self.news);
         let Some(source) = self.sources.get_mut(member) else { return Ok(Vec::new()) };

@@ -122,6 +122,9 @@ impl Follower {
     pub async fn run(mut self) {
         let mut composed = self.own.composed.clone();
         while !self.events.is_closed() {
+            if let Some(member) = self.places.in_minority(clock::now()) {
+                self.end(&member, Ending::NoLeader, "it knows no leader; another voter may").await;
+            }
             self.dial();
             let overdue = self.merged.overdue(clock::now());
             self.tell(overdue.into_iter().collect()).await;
@@ -177,6 +180,9 @@ impl Follower {
             Heard::Attached { incarnation } => self.attached(member, incarnation).await,
             Heard::News(frame) => {
                 let is_state = frame.kind == kind::STATE;
+                if [kind::LEADER, kind::NO_LEADER].contains(&frame.kind) {
+                    self.places.heard(clock::now(), member, frame.kind == kind::LEADER);
+                }
                 match self.merged.hear(member, frame) {
                     Ok(events) => self.tell(events).await,
                     Err(error) => {

@@ -26,6 +26,8 @@ const MOST_DOUBLINGS: u32 = 4;
 const WHILE_ALONE: Span = Span::from_secs(2);
 /// After this time, and up to as long again, an observer looks whether a member is back that it prefers.
 const RETURN: Span = Span::from_secs(60);
+/// Members that know no leader for this time may be cut off from a majority. An election is shorter.
+const WITHOUT_LEADER: Span = Span::from_secs(3);
 
 #[derive(Debug)]
 pub struct Places {
@@ -35,6 +37,8 @@ pub struct Places {
     /// The connections, and whether the member has accepted each.
     links: BTreeMap<String, bool>,
     rests: BTreeMap<String, Rest>,
+    /// The connected members that know no leader, and since when.
+    leaderless: BTreeMap<String, Moment>,
     /// No connection begins before.
     next: Moment,
     /// When to look for a better member.
@@ -54,13 +58,23 @@ struct Rest {
 pub enum Ending {
     /// No program has accepted the connection.
     Unreachable,
+    /// The observer looks for a member that knows a leader.
+    NoLeader,
     Other,
 }
 
 impl Places {
     pub fn new(me: &str, now: Moment) -> Self {
-        let (links, rests) = (BTreeMap::new(), BTreeMap::new());
-        Self { me: me.to_owned(), order: Vec::new(), links, rests, next: now, back: now }
+        let (links, rests, leaderless) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
+        Self {
+            me: me.to_owned(),
+            order: Vec::new(),
+            links,
+            rests,
+            leaderless,
+            next: now,
+            back: now,
+        }
     }
 
     /// Sets the members to use. The `spare` ones come after all `voters`. Returns the connections to other
@@ -88,7 +102,8 @@ impl Places {
             self.free(now, self.order.len())?
         } else {
             let all_work = self.links.len() <= WANTED && self.links.values().all(|works| *works);
-            if !all_work || !self.back.over_when_either(now) {
+            // A better member could replace the only one that knows a leader.
+            if !all_work || !self.leaderless.is_empty() || !self.back.over_when_either(now) {
                 return None;
             }
             self.back = now.plus(RETURN).plus(within(RETURN, random));
@@ -99,6 +114,30 @@ impl Places {
         // The second connection can wait.
         self.next = now.plus(within(LEISURE, random));
         Some(voter)
+    }
+
+    /// Handles that a member knows a leader, or that it does not.
+    pub fn heard(&mut self, now: Moment, voter: &str, knows_leader: bool) {
+        if knows_leader {
+            self.leaderless.remove(voter);
+        } else {
+            self.leaderless.entry(voter.to_owned()).or_insert(now);
+        }
+    }
+
+    /// Returns a member to give up for another one: no connected member knows a leader, and the other
+    /// voters are enough to have one. That takes five voters.
+    pub fn in_minority(&self, now: Moment) -> Option<String> {
+        let waits = |voter: &String| {
+            let since = self.leaderless.get(voter);
+            since.is_some_and(|since| since.plus(WITHOUT_LEADER).over_when_either(now))
+        };
+        let others = self.order.len().saturating_sub(self.links.len());
+        let may_be = self.links.len() == WANTED
+            && self.links.keys().all(waits)
+            && others > self.order.len() / 2
+            && self.free(now, self.order.len()).is_some();
+        self.working().last().filter(|_| may_be).cloned()
     }
 
     /// Returns the first of the best members that has no connection and does not rest. An observer that
@@ -125,14 +164,19 @@ impl Places {
         }
         let worst = self.order.iter().rfind(|voter| self.links.contains_key(*voter)).cloned()?;
         self.links.remove(&worst);
+        self.leaderless.remove(&worst);
         Some(worst)
     }
 
     /// Handles the end of a connection, or a failed attempt.
     pub fn ended(&mut self, now: Moment, voter: &str, ending: Ending, random: u64) {
         let Some(has_worked) = self.links.remove(voter) else { return };
+        self.leaderless.remove(voter);
         let failures = self.rests.get(voter).map_or(0, |rest| rest.failures);
-        let (pause, failures) = if has_worked {
+        let (pause, failures) = if ending == Ending::NoLeader {
+            // Each of the others gets its turn before.
+            (RETURN, 0)
+        } else if has_worked {
             (AFTER_LOSS, 0)
         } else {
             (AFTER_FAILURE.times(1 << failures.min(MOST_DOUBLINGS)), failures.saturating_add(1))
@@ -242,6 +286,47 @@ mod tests {
         assert!(times[0] < 6_100 && times[999] <= 11_000, "{times:?}");
         let busiest = times.windows(200).map(|part| part[199] - part[0]).min();
         assert!(busiest >= Some(900), "200 within {busiest:?} ms");
+    }
+
+    /// Lets ten minutes pass in which only the voters from this place in the order know a leader. Returns
+    /// the number of connections, and the last time at which the observer had no such voter.
+    fn divided(voters: usize, first_with_leader: usize) -> (usize, u64) {
+        let names: Vec<_> = (0..voters).map(|number| format!("voter-{number}")).collect();
+        let mut places = Places::new("web-7", at(0));
+        places.set_voters(names.iter().map(String::as_str), []);
+        let with_leader = places.order[first_with_leader..].to_vec();
+        let (mut connections, mut last) = (0, 0);
+        for ms in (0..600_000).step_by(100) {
+            let random = ms * 7_919_000_003;
+            if let Some(voter) = places.in_minority(at(ms)) {
+                places.ended(at(ms), &voter, Ending::NoLeader, random);
+            }
+            if let Some(voter) = places.due(at(ms), random) {
+                connections += 1;
+                places.attached(at(ms), &voter, random);
+                places.heard(at(ms), &voter, with_leader.contains(&voter));
+            }
+            if !places.working().any(|voter| with_leader.contains(voter)) {
+                last = ms;
+            }
+        }
+        (connections, last)
+    }
+
+    #[test]
+    fn an_observer_leaves_a_minority_and_stays_with_a_voter_that_knows_a_leader() {
+        for (voters, within_ms) in [(5, 13_000), (7, 21_000), (9, 29_000)] {
+            let (connections, last) = divided(voters, voters / 2);
+            assert!(last < within_ms, "{voters} voters: {last} ms");
+            assert_eq!(connections, voters / 2 + 1);
+        }
+    }
+
+    #[test]
+    fn observers_seldom_move_while_there_is_no_leader_at_all() {
+        assert_eq!(divided(4, 4).0, 2, "the other two cannot have one");
+        let (connections, _) = divided(5, 5);
+        assert!((5..=32).contains(&connections), "{connections} in ten minutes");
     }
 
     #[test]

@@ -36,3 +36,8 @@ async fn a_new_authority_is_noticed_although_no_other_observer_connects() {
     };
     timeout(PATIENCE, is_noticed).await.expect("the attached ones have to connect again");
 }
+
+#[test]
+fn observers_leave_descriptors_to_the_election() {
+    assert_eq!([100, 1_024, 4_096, 524_288, u64::MAX].map(most_with), [0, 512, 3_584, MOST, MOST]);
+}

@@ -190,3 +190,18 @@ fn one_member_at_a_time_says_who_is_there_and_messages_come_from_both() {
     let overdue = merged.overdue(now.plus(ALONE)).expect("alone for too long");
     assert!(is_lost(&overdue, "gamma"));
 }
+
+#[test]
+fn a_member_that_is_cut_off_from_the_leader_does_not_say_who_is_there() {
+    let mut merged = merged();
+    let mut views = |member: &str, frame: Frame| merged.hear(member, frame).expect("valid").len();
+    let empty = |kind| Frame::new(kind, Vec::new());
+    for (member, is_viewer) in [("alpha", 1), ("beta", 0)] {
+        assert_eq!(views(member, leads("gamma", 5)), 0);
+        assert_eq!(views(member, empty(kind::PRESENCE)), is_viewer);
+    }
+    assert_eq!(views("alpha", empty(kind::NO_LEADER)), 0, "beta may be lost");
+    assert_eq!(views("beta", empty(kind::ALIVE)), 1);
+    assert_eq!(views("alpha", empty(kind::PRESENCE)), 0);
+    assert_eq!(views("beta", empty(kind::PRESENCE)), 1);
+}
