@@ -1,14 +1,18 @@
-//! `bossctl ca`: passes the arguments to [`crate::ca`]. It needs no daemon.
+//! `bossctl ca`: passes the arguments to [`crate::ca`]. It needs no daemon, but `replace` asks one
+//! that runs.
 
 use std::io;
+use std::path::Path;
 
+use control::client::ClientError;
 use control::model::Status;
 
 use super::connect;
+use super::status::understood;
 use crate::args::{Args, Ca};
 use crate::ca;
 use crate::exit::{Exit, Failure};
-use crate::instances::Server;
+use crate::instances::{Daemon, Server};
 
 /// Creates or shows keys and certificates.
 pub fn ca(all: &Args, args: &Ca) -> Result<Exit, Failure> {
@@ -43,7 +47,7 @@ pub fn ca(all: &Args, args: &Ca) -> Result<Exit, Failure> {
         Ca::Replace { instance, dir, force } => {
             let dir = dir.clone().map_or_else(|| own(instance.as_deref(), "ca"), Ok)?;
             if !force {
-                spare_observers(all)?;
+                spare_observers(all, &dir)?;
             }
             ca::replace(&dir, &mut out)
         }
@@ -56,13 +60,18 @@ pub fn ca(all: &Args, args: &Ca) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
-/// Refuses a replacement if the bossd on this server knows of attached observers. It would change only
-/// the members. Without a running bossd, nothing is known.
-fn spare_observers(args: &Args) -> Result<(), Failure> {
-    let status = || -> Option<Status> {
-        serde_json::from_value(connect(&args.daemon().ok()?).ok()?.status().ok()?).ok()
+/// Refuses a replacement if the bossd that signs with `dir` knows of attached observers. It would change
+/// only the members. Without a running bossd, nothing is known.
+fn spare_observers(args: &Args, dir: &Path) -> Result<(), Failure> {
+    let server = Server::this();
+    let has_it = |daemon: &Daemon| dir.starts_with(server.files(daemon).join("ca"));
+    let owner = args.named().or_else(|| server.daemons().into_iter().find(has_it));
+    let socket = owner.map_or_else(|| args.daemon(), |daemon| Ok(server.socket(&daemon)))?;
+    let status: Status = match connect(&socket) {
+        Err(Failure::Daemon(ClientError::NotThere { .. })) => return Ok(()),
+        connected => understood(connected?.status()?)?,
     };
-    match status().map_or(0, |status| status.observers.attached) {
+    match status.observers.attached {
         0 => Ok(()),
         count => Err(Failure::No(format!(
             "this would lock out the attached observers ({count}), because only members get the new \
