@@ -88,14 +88,17 @@ async fn a_connection_that_the_server_has_closed_is_replaced() {
 
 #[tokio::test]
 async fn a_store_that_has_answered_without_tls_is_not_said_to_expect_it() {
-    let server = Server::start(None);
-    let client = server.client();
-    for is_first in [true, false] {
+    for has_answered in [false, true] {
+        let server = Server::start(None);
+        let client = server.client();
+        if has_answered {
+            // This request is never sent twice, so it takes none of the faults.
+            done(client.swap(None, b"text").await);
+        }
         // The request is sent twice.
         server.state().faults.extend([String::new(), String::new()].map(Fault::SaysLast));
         let Err(Failure::Unknown(why)) = client.read().await else { panic!("there is no answer") };
-        assert_eq!(why.contains("https://"), is_first, "{why}");
-        assert_eq!(client.read().await, Ok(None));
+        assert_eq!(why.contains("https://"), !has_answered, "{why}");
     }
 }
 
