@@ -106,11 +106,7 @@ impl WorkerProcess {
     /// Starts a worker with this command.
     pub(super) fn start(mut command: Command, spared: &Spared) -> io::Result<Self> {
         let (ours, theirs) = UnixStream::pair()?;
-        command
-            .stdin(Stdio::from(OwnedFd::from(theirs)))
-            .stdout(Stdio::null())
-            // In a shell, Ctrl-C must not reach the worker.
-            .process_group(0);
+        command.stdin(Stdio::from(OwnedFd::from(theirs))).stdout(Stdio::null());
         let (child, spared) = spared.start_here(&mut command)?;
         let pid = child.id().ok_or_else(|| io::Error::other("it was waited for already"))?;
         let (to, from) = ipc::channel(ours)?;

@@ -14,7 +14,7 @@ use tracing::{info, warn};
 
 use super::handle::{WorkerOrders, WorkerProcess};
 use super::messages::{FromWorker, ToWorker};
-use super::orphans::end_orphans;
+use super::orphans::{end_orphans, end_trees};
 use super::store_program::PROGRAM;
 use super::{MARK, Rest, pause};
 use crate::clock;
@@ -302,7 +302,14 @@ async fn end_programs(worker: i32, spared: Spared, survivors: [(TasksOf, Survivo
         let spared = spared.clone();
         tokio::task::spawn_blocking(move || orphans(&spared)).await.unwrap_or_default()
     };
-    let left = end_orphans(MARK, &worker.to_string(), find).await;
+    let below = end_trees(worker, find().await, &spared).await;
+    let mut left = end_orphans(MARK, &worker.to_string(), find).await;
+    // Nothing tells what these belong to.
+    let unmarked: Vec<_> = below.into_iter().filter(|pid| !left.marked.contains(pid)).collect();
+    for (_, survivors) in &survivors {
+        survivors.add(&unmarked);
+    }
+    left.marked.extend(unmarked);
     if left.marked.is_empty() {
         return;
     }

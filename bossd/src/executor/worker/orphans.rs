@@ -5,11 +5,15 @@ use std::path::Path;
 
 use election::Span;
 use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use nix::unistd::{Pid, getsid};
+use tokio::runtime::Handle;
+use tokio::task::spawn_blocking;
 
-use super::pause;
+use super::{MARK, pause};
 use crate::clock;
 use crate::executor::environs::Environs;
+use crate::executor::runner::tree::Spared;
+use crate::executor::runner::tree::orphans::ProgramTree;
 
 /// The processes that could not be ended.
 #[derive(Debug)]
@@ -20,8 +24,21 @@ pub(in crate::executor) struct RemainingOrphans {
     pub(super) unknown: Vec<i32>,
 }
 
-/// Kills all orphans that have this variable, and what they have started. `find` returns the present
-/// orphans.
+/// Kills those of the `orphans` that come from this worker, which has ended, with everything below them.
+/// They have its variable or its session. Returns the processes that have survived SIGKILL.
+pub(super) async fn end_trees(worker: i32, orphans: Vec<i32>, spared: &Spared) -> Vec<i32> {
+    let mut environs = Environs::new(Path::new("/proc"), MARK, Path::new(&worker.to_string()));
+    let marked = environs.search(orphans.clone()).await.having;
+    let is_in_session = |pid: i32| getsid(Some(Pid::from_raw(pid))) == Ok(Pid::from_raw(worker));
+    let roots: Vec<_> =
+        orphans.into_iter().filter(|pid| marked.contains(pid) || is_in_session(*pid)).collect();
+    let (spared, runtime) = (spared.clone(), Handle::current());
+    // The walk through /proc can wait for the kernel.
+    let kill = move || runtime.block_on(ProgramTree::of_orphans(&roots).kill(&spared));
+    spawn_blocking(kill).await.unwrap_or_default()
+}
+
+/// Kills all orphans that have this variable. `find` returns the present orphans.
 pub(in crate::executor) async fn end_orphans(
     mark: &str,
     value: &str,

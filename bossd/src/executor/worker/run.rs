@@ -9,6 +9,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use election::Span;
+use nix::unistd::setsid;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 use tokio::task::LocalSet;
@@ -48,6 +49,9 @@ fn works(news: &News, spared: &Spared) -> Vec<Box<dyn Work>> {
 
 /// Runs the worker, and returns the exit status.
 pub fn run() -> u8 {
+    // Its programs are found by this session after its death, also if they have changed their
+    // environment. And in a shell, Ctrl-C must not reach it. This fails only if it was started by hand.
+    let _ = setsid();
     // Until the configuration says otherwise.
     logging::init(Level::INFO);
     // Its programs inherit the score.

@@ -65,3 +65,35 @@ fn a_task_has_ended_on_one_node_before_it_runs_on_another() {
     assert!(!lines().contains("twice"), "{}", lines());
     bed.judge(Some(&third));
 }
+
+/// su(1) gives its command another environment and session. Servers such as Redis overwrite their
+/// environment.
+#[test]
+fn tasks_without_their_environment_end_with_a_worker_that_is_killed() {
+    let mut bed = Bed::prepare(&harness::plan(&["alpha"]));
+    let pids = bed.dir().join("pids");
+    let job = format!("/bin/sh -c 'echo $$ >>{}; exec sleep 600'", pids.display());
+    let tasks =
+        [("su", format!("env -i setsid {job} & wait")), ("redis", format!("exec env -i {job}"))];
+    let file = OpenOptions::new().append(true).open(bed.node(0).dir.join("node.toml"));
+    let mut file = file.expect("there");
+    for (name, script) in tasks {
+        let run = format!("run = [\"/bin/sh\", \"-c\", \"{script}\"]");
+        writeln!(file, "[[task]]\nname = \"{name}\"\nevery = \"100ms\"\n{run}").expect("writable");
+    }
+    bed.start_all().expect("started");
+    let started = |count: usize| {
+        until(&format!("{count} runs"), || {
+            let text = fs::read_to_string(&pids).ok()?;
+            let pids: Vec<_> = text.lines().map(str::to_owned).collect();
+            (pids.len() >= count).then_some(pids)
+        })
+    };
+    let first = started(2);
+    kill(worker(&bed, 0), Signal::SIGKILL).expect("ours");
+    started(4);
+    // A zombie has no command line.
+    let runs =
+        |pid: &&String| fs::read(format!("/proc/{pid}/cmdline")).is_ok_and(|it| !it.is_empty());
+    assert_eq!(first.iter().filter(runs).count(), 0, "they run twice");
+}
