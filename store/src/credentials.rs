@@ -135,6 +135,9 @@ fn entry<'a>(
         };
         return Err(format!("{question} Known are {}", names.join(", ")));
     };
+    // As in TOML and in a shell.
+    let within = |quote| value.strip_prefix(quote)?.strip_suffix(quote);
+    let value = within('"').or_else(|| within('\'')).unwrap_or(value);
     if value.is_empty() {
         return Err(format!("{name} has no value"));
     }

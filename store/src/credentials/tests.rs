@@ -23,6 +23,17 @@ fn a_file_of_windows_is_read() {
 }
 
 #[test]
+fn quotes_around_a_value_are_no_part_of_it() {
+    for (written, meant) in
+        [("\"a b\"", "a b"), ("'\"a\"'", "\"a\""), ("\"a'", "\"a'"), ("\"", "\"")]
+    {
+        let text = format!("user = boss\npassword = {written}\n");
+        let secret = Credentials::parse(&text, Kind::Etcd).unwrap().0;
+        assert!(matches!(secret, Secret::User { password, .. } if password == meant), "{written}");
+    }
+}
+
+#[test]
 fn each_store_has_its_own_names() {
     let Secret::AccountKey(key) = Credentials::parse("account-key = aGk=", Kind::Azure).unwrap().0
     else {
