@@ -6,7 +6,7 @@ use std::io::{self, ErrorKind};
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
-use store::{Client, Credentials, Place};
+use store::{Client, Credentials, Kind, Place};
 
 use super::tls_files::read_file;
 use crate::config::{self, Attach, Config, StoreConfig};
@@ -21,6 +21,21 @@ pub(super) fn for_elector(config: &Config) -> Result<StoreFiles, String> {
         return Ok(StoreFiles::default());
     }
     read_for(config.store.as_ref(), config::store_of(config))
+}
+
+/// The same, but credentials that no kind of store can use are an error: those in use may be what keeps
+/// a boss acting. Those of another kind are needed to move the record.
+pub(super) fn for_reload(config: &Config) -> Result<StoreFiles, String> {
+    let files = for_elector(config)?;
+    let fits =
+        |kind| files.credentials.as_ref().is_none_or(|it| Credentials::parse(it, kind).is_ok());
+    let place = config::store_of(config).and_then(|address| Place::parse(address).ok());
+    if let Some(place) = place
+        && ![Kind::S3, Kind::Azure, Kind::Google, Kind::Etcd].into_iter().any(fits)
+    {
+        credentials(config, &files, &place)?;
+    }
+    Ok(files)
 }
 
 /// Returns what would keep this server from using the store of its cluster.toml, as far as its own files

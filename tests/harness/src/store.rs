@@ -55,6 +55,9 @@ pub enum Mood {
     Refuses(u16),
 }
 
+/// The id of a key that may not write.
+pub const READER: &str = "reader";
+
 /// A running store. Dropping it ends it.
 #[derive(Debug)]
 pub struct StoreServer {
@@ -155,6 +158,10 @@ impl State {
                 Some(object) => answer(200, &object.tag, &object.bytes),
                 None => answer(404, "", NO_SUCH_KEY),
             };
+        }
+        let may_only_read = format!("Credential={READER}/");
+        if request.header("authorization").is_some_and(|it| it.contains(&may_only_read)) {
+            return answer(403, "", b"");
         }
         let fits = match (request.header("if-match"), request.header("if-none-match")) {
             (None, Some("*")) => present.is_none(),

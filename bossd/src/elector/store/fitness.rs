@@ -164,6 +164,11 @@ impl Fitness {
         self.verdict.as_ref().is_some_and(|verdict| verdict.unfit.is_none())
     }
 
+    /// Returns whether the store is in use, and no check runs.
+    pub(super) fn is_at_rest(&self) -> bool {
+        self.is_good() && !self.is_busy
+    }
+
     /// Begins a check if it is time for one. `all_are_here` says whether the other servers are connected:
     /// while one is lost, the check of a good store waits.
     pub(super) fn begins(

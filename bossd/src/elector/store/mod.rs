@@ -6,6 +6,7 @@ mod program;
 mod report;
 mod seat;
 mod thread;
+mod trial;
 
 use std::io;
 use std::sync::Arc;
@@ -112,6 +113,9 @@ impl StoreMember {
         text: impl FnOnce(&str) -> RecordText,
     ) {
         if let Some(files) = files {
+            if let Some(seat) = &mut self.seat {
+                seat.trial.ask();
+            }
             self.files = Ok(files);
         }
         if let Some(seat) = &mut self.seat {
@@ -153,6 +157,8 @@ impl StoreMember {
         if seat.fitness.begins(now, clock::wall_s(), all_are_here) {
             seat.log_first_check();
             self.order(StoreWork::Check);
+        } else if seat.fitness.is_at_rest() && seat.trial.begins(now) {
+            self.order(StoreWork::TryWrite);
         }
     }
 

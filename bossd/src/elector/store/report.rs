@@ -27,7 +27,7 @@ enum Change {
 
 impl LoggedState {
     pub(super) fn tell(&mut self, now: Moment, store: &NodeId, facts: &StoreFacts) {
-        let StoreFacts { view, unfit, checked_s: _, typical: _ } = facts;
+        let StoreFacts { view, unfit, cannot_write: _, checked_s: _, typical: _ } = facts;
         if let Some(why) = unfit.as_ref().filter(|_| self.unfit != *unfit) {
             error!(message_id = journal::STORE_UNFIT, "{store} cannot be a witness: {why}");
         }
@@ -35,7 +35,7 @@ impl LoggedState {
         if view.broke_its_word && !self.has_broken {
             error!(
                 message_id = journal::STORE_BROKE_ITS_WORD,
-                "{store} has lost a change that it had confirmed: was it restored? It has no vote until \
+                "{store} has lost a change that it had confirmed: was it restored, or deleted? It has no vote until \
                  both servers are connected"
             );
         }

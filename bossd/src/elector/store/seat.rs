@@ -6,6 +6,7 @@ use tracing::info;
 use super::fitness::Fitness;
 use super::report::LoggedState;
 use super::thread::StoreResult;
+use super::trial::WriteTrial;
 use crate::clock;
 use crate::elector::view::store_status::StoreFacts;
 
@@ -16,6 +17,7 @@ pub(super) struct Seat {
     /// `None` until the store has passed its check, and after it has failed a later one.
     pub(super) proxy: Option<Proxy>,
     pub(super) fitness: Fitness,
+    pub(super) trial: WriteTrial,
     /// The last answer showed no record that has a vote.
     pub(super) is_unborn: bool,
     told: LoggedState,
@@ -29,6 +31,7 @@ impl Seat {
             address,
             proxy: None,
             fitness: Fitness::new(),
+            trial: WriteTrial::default(),
             is_unborn: false,
             told: LoggedState::default(),
         }
@@ -48,7 +51,13 @@ impl Seat {
                     proxy.handle_answer(now, node, id, answer);
                 }
             }
-            StoreResult::Recalled(verdict) => self.fitness.recalled(verdict),
+            StoreResult::Recalled(verdict) => {
+                if verdict.is_some() {
+                    self.trial.ask();
+                }
+                self.fitness.recalled(verdict);
+            }
+            StoreResult::Tried(result) => self.trial.ended(now, result),
             StoreResult::Checked(result) => {
                 if result.as_ref().is_ok_and(|verdict| verdict.unfit.is_none()) {
                     info!("{} has passed its check", self.store);
@@ -93,10 +102,13 @@ impl Seat {
     pub(super) fn report(&mut self, now: Moment, trouble: Option<String>) -> StoreFacts {
         let mut view = self.proxy.as_ref().map_or_else(StoreView::default, |proxy| proxy.view(now));
         let unknown = || self.fitness.trouble().map(str::to_owned);
-        view.trouble = trouble.or(view.trouble).or_else(unknown);
+        // A leader that uses the record writes it all the time.
+        let refused = self.trial.trouble().filter(|_| !view.leads_by_it).map(str::to_owned);
+        let cannot_write = refused.is_some();
+        view.trouble = trouble.or(view.trouble).or(refused).or_else(unknown);
         let unfit = self.fitness.unfit();
         let (checked_s, typical) = (self.fitness.checked_s(), self.fitness.typical());
-        let mut facts = StoreFacts { view, unfit, checked_s, typical };
+        let mut facts = StoreFacts { view, unfit, cannot_write, checked_s, typical };
         self.told.tell(now, &self.store, &facts);
         if self.proxy.is_none() && facts.unfit.is_none() && facts.view.trouble.is_none() {
             facts.view.trouble = Some("it is being checked before its first use".to_owned());

@@ -15,6 +15,7 @@ use tracing::info;
 
 use super::fitness::{self, FILE, FitnessResult, NoVerdict};
 use super::program::{ProgramStore, Programs};
+use super::trial::{TrialResult, try_write};
 use crate::clock;
 use crate::elector::look_ups::LookUps;
 use crate::ipc::store::StoreFiles;
@@ -39,6 +40,8 @@ pub(super) enum StoreWork {
     Recall,
     /// Check whether the store keeps its word.
     Check,
+    /// Find out whether this server may write.
+    TryWrite,
     /// Carry out a request of the proxy. `state` is that of the node.
     Ask { request: StoreRequest, state: Arc<ClusterState> },
 }
@@ -67,6 +70,7 @@ pub(super) enum StoreResult {
     Recalled(Option<FitnessResult>),
     /// The end of a check.
     Checked(Result<FitnessResult, NoVerdict>),
+    Tried(TrialResult),
 }
 
 /// What the thread works with.
@@ -140,6 +144,10 @@ impl OpenRecord {
         match work {
             StoreWork::Recall => StoreResult::Recalled(self.recall(helpers).await),
             StoreWork::Check => StoreResult::Checked(self.check(helpers).await),
+            StoreWork::TryWrite => StoreResult::Tried(match self.beside(helpers) {
+                Ok(object) => try_write(&object).await,
+                Err(_) => TrialResult::CannotRead,
+            }),
             StoreWork::Ask { request: StoreRequest { id, order }, state } => {
                 let answer = match &self.object {
                     Ok(object) => ask(object, &self.access.text, order, &state).await,
@@ -156,9 +164,13 @@ impl OpenRecord {
         read.await.ok().flatten()
     }
 
+    /// Returns the object for checks.
+    fn beside(&self, helpers: &Helpers) -> Result<StoreObject, String> {
+        StoreObject::open(&self.access, Some(&self.access.check), helpers)
+    }
+
     async fn check(&self, helpers: &Helpers) -> Result<FitnessResult, NoVerdict> {
-        let object = StoreObject::open(&self.access, Some(&self.access.check), helpers);
-        let object = object.map_err(NoVerdict::Unreachable)?;
+        let object = self.beside(helpers).map_err(NoVerdict::Unreachable)?;
         let verdict = fitness::examine(Rc::new(object), &self.access.text.place).await?;
         let (directory, kept) = (helpers.directory.clone(), verdict.clone());
         let written = spawn_blocking(move || {

@@ -13,6 +13,8 @@ pub struct StoreFacts {
     pub view: StoreView,
     /// Why the store was refused.
     pub unfit: Option<String>,
+    /// This server can only read it. The trouble in the view says why.
+    pub cannot_write: bool,
     /// When it was last tested, in seconds since 1970.
     pub checked_s: Option<u64>,
     /// How long a write usually took then.
@@ -52,7 +54,7 @@ pub(in crate::elector) fn is_read_by(node: &NodeId, state: &ClusterState) -> boo
 pub(super) fn complete(member: &mut Member, facts: Option<&StoreFacts>, snapshot: &Snapshot) {
     // It has none. The leader gets an answer about hooks from every voter.
     member.hooks_ok = None;
-    let Some(StoreFacts { view, unfit, checked_s, typical }) = facts else {
+    let Some(StoreFacts { view, unfit, cannot_write, checked_s, typical }) = facts else {
         member.store = Some(StoreStatus::default());
         return;
     };
@@ -62,7 +64,11 @@ pub(super) fn complete(member: &mut Member, facts: Option<&StoreFacts>, snapshot
         let peer = snapshot.peers.iter().find(|peer| peer.node.as_str() == name);
         peer.is_some_and(|peer| peer.connected)
     };
-    let votes = answers && unfit.is_none() && !view.broke_its_word && is_linked(&member.name);
+    let votes = answers
+        && unfit.is_none()
+        && !cannot_write
+        && !view.broke_its_word
+        && is_linked(&member.name);
     let with_remedy = |trouble: &String| {
         let remedy = typical.and_then(|typical| too_slow(&snapshot.state.timing, typical));
         remedy.map_or_else(|| trouble.clone(), |remedy| format!("{trouble}; {remedy}"))
@@ -99,7 +105,8 @@ fn without_vote(view: &StoreView) -> &'static str {
     match view.answered {
         None => "the store has not answered yet",
         Some(_) => {
-            "the record gets its vote when both servers have been connected for some seconds"
+            "the record gets its vote when both servers have been connected for some seconds. If it \
+             was deleted or replaced, run `bossctl reload` on the boss"
         }
     }
 }
@@ -144,7 +151,13 @@ mod tests {
             longest: Span::from_millis(60),
             ..StoreView::default()
         };
-        StoreFacts { view, unfit: None, checked_s: Some(1_790_000_000), typical: None }
+        StoreFacts {
+            view,
+            unfit: None,
+            cannot_write: false,
+            checked_s: Some(1_790_000_000),
+            typical: None,
+        }
     }
 
     fn store(status: &Status) -> &Member {

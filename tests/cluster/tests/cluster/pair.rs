@@ -6,12 +6,12 @@ use std::os::unix::fs::PermissionsExt;
 
 use bossctl::playground::cluster::Plan;
 use control::model::{Kind, Level, Member, Standing, Status};
-use harness::store::{Mood, StoreServer, TIE, is_free, with_record};
+use harness::store::{Mood, READER, StoreServer, TIE, is_free, with_record};
 use harness::{Acting, Bed, agreed, until};
 
 use crate::hooks_under_fire::ctl;
 use crate::reloading::reload;
-use crate::steps::{all_say, nobody_acts, renewals, replace_authority_by_hand, stop_all};
+use crate::steps::{all_say, nobody_acts, renewals, replace_authority_by_hand, restart, stop_all};
 
 /// In the credentials, and nowhere else.
 const SECRET: &str = "hunter2hunter3";
@@ -175,6 +175,26 @@ fn a_store_that_is_away_matters_only_if_a_server_is_lost_too() {
     let again = bed.boss_after(&boss);
     assert_eq!(again.index, boss.index);
     bed.judge(Some(&again));
+}
+
+#[test]
+fn credentials_that_would_prevent_a_failover_are_noticed_at_once() {
+    let (_store, mut bed, boss) = start();
+    let follower = 1 - boss.index;
+    with_credentials(&bed, "aws_acess_key_id = boss\n");
+    let (code, said) = ctl(&bed, follower, &["reload", "--wait"]);
+    assert!(code == Some(1) && said.contains("store.key: line 1"), "{said}");
+
+    with_credentials(&bed, &format!("aws_access_key_id = {READER}\naws_secret_access_key = x\n"));
+    assert!(reload(&bed, follower).taken);
+    let alarm = format!("{} cannot use {TIE}: a write fails", bed.node(follower).name);
+    let has_alarm = |status: &Status| status.posture.reasons.iter().any(|it| it.contains(&alarm));
+    all_say(&mut bed, "that the follower cannot write", has_alarm);
+    restart(&mut bed, follower);
+    all_say(&mut bed, "the same after a restart", has_alarm);
+    with_s3_keys(&bed);
+    assert!(reload(&bed, follower).taken);
+    all_say(&mut bed, "that it can write again", |status| !has_alarm(status));
 }
 
 #[test]
