@@ -102,6 +102,9 @@ impl ReportText {
             self.note("Only one member can become boss: when it is lost, there is no boss.");
         }
         match votes {
+            2 if members.store().is_some() => {
+                self.note("One server and a record survive no loss: a second server needs a vote.");
+            }
             2 => self.note(&format!("Two votes survive no loss. {}", advice_for_pairs())),
             n if n % 2 == 0 => self.note(&format!(
                 "{n} votes survive no more losses than {}. With one more vote, for example a \

@@ -14,6 +14,11 @@ pub(super) fn advice(status: &Status) -> Option<String> {
         if let Some(third) = waits.filter(|_| quorum.voters == 2) {
             return Some(format!("two voters survive no loss: {} has no vote yet", third.name));
         }
+        if quorum.voters == 2 && status.members.iter().any(|it| it.voter && it.store.is_some()) {
+            let text = "one server and a record survive no loss: add a second server, with \
+                        `bossctl token create --voter`";
+            return Some(text.to_owned());
+        }
         return about_number(quorum.voters);
     }
     // A pair starts only with both servers: a store has no vote in a cluster without a state.
@@ -151,6 +156,9 @@ mod tests {
         assert_eq!([0, 1, 3, 5].map(about_number), [None, None, None, None]);
         assert_eq!(advice(&status(&["a", "b", "c"], 3)), None);
         assert_eq!(advice(&status(&["a", "b"], 2)), about_number(2));
+        let mut alone = status(&["a", "b"], 2);
+        alone.members[1].store = Some(StoreStatus::default());
+        assert!(advice(&alone).is_some_and(|text| text.contains("add a second server")));
     }
 
     #[test]

@@ -42,7 +42,8 @@ pub(in crate::elector) fn third_server(
     state.members.store().filter(|_| kind.votes() && others >= 2).map(|(store, _)| {
         format!(
             "{store} is a record in a store, which is the third vote of two servers: add {node} as \
-             an observer, or first run `bossctl member remove {store}`; see boss-witness(7)"
+             an observer, or first run `bossctl member remove {store}`. If {node} replaces a lost \
+             server, remove that one instead; see boss-witness(7)"
         )
     })
 }
