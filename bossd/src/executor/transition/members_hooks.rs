@@ -31,8 +31,10 @@ pub(super) struct MembersHooks {
     known: Option<Vec<ListedMember>>,
     /// The newest list, until its turn comes.
     waiting: Option<MembersCall>,
-    /// The last call, if they have missed it, and the list that they really know.
-    missed: Option<(MembersCall, Option<Vec<ListedMember>>)>,
+    /// The same, also after its turn.
+    newest: Option<MembersCall>,
+    /// The list that they really know, if they have missed the last call.
+    before_missed: Option<Vec<ListedMember>>,
     /// The earliest time for the next call.
     after: Moment,
     failing: Failing,
@@ -42,6 +44,7 @@ pub(super) struct MembersHooks {
 /// earlier releases may not know the event.
 pub(super) type Failing = Rc<RefCell<BTreeSet<String>>>;
 
+#[derive(Clone)]
 pub(super) struct MembersCall {
     facts: HookFacts,
     members: Vec<ListedMember>,
@@ -54,15 +57,15 @@ impl MembersHooks {
             self.waiting.get_or_insert(call);
             return;
         }
-        let before = self.known.replace(call.members.clone());
-        let before = self.missed.take().map_or(before, |(_, earlier)| earlier);
-        self.missed = (end == CallEnd::Missed).then_some((call, before));
+        let before = self.known.replace(call.members);
+        self.before_missed =
+            self.before_missed.take().or(before).filter(|_| end == CallEnd::Missed);
     }
 
     pub(super) fn repeat_missed(&mut self) {
-        if let Some((call, known)) = self.missed.take() {
-            self.known = known;
-            self.waiting.get_or_insert(call);
+        if let Some(known) = self.before_missed.take() {
+            self.known = Some(known);
+            self.waiting.clone_from(&self.newest);
         }
     }
 
@@ -84,7 +87,8 @@ impl Transitions {
         if self.members.known.is_none() {
             self.members.known = Some(members);
         } else {
-            self.members.waiting = Some(MembersCall { facts, members });
+            self.members.newest = Some(MembersCall { facts, members });
+            self.members.waiting.clone_from(&self.members.newest);
         }
     }
 

@@ -94,6 +94,22 @@ fn a_change_of_the_members_is_repeated() {
 }
 
 #[test]
+fn a_repeated_change_of_the_members_does_not_follow_a_newer_one() {
+    run(async {
+        let mut queue = queue("$BOSS_REASON");
+        queue.members(Connected, Connected);
+        queue.misses_without_repeat(|queue| queue.members(Lost, Connected)).await;
+        queue.members(Connected, Connected);
+        queue.later(1);
+        queue.transitions.repeat_missed(clock::now().plus(BEFORE_REPEAT));
+        assert!(matches!(queue.next().await, Some(Outcome::Notified)));
+        queue.later(3);
+        assert!(queue.next().await.is_none());
+        assert_eq!(queue.bench.lines("log"), ["members beta is connected"]);
+    });
+}
+
+#[test]
 fn a_fault_is_repeated() {
     run(async {
         let mut queue = Queue::new(super::fault::bench(":"));
