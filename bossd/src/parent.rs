@@ -16,9 +16,20 @@ pub const ENDED: Signal = Signal::SIGPWR;
 /// ready for the signal. Returns `false` if the parent is already dead.
 #[must_use]
 pub fn tell_its_end() -> bool {
+    tell_its_end_by(ENDED)
+}
+
+/// The same with another signal.
+#[must_use]
+pub fn tell_its_end_by(signal: Signal) -> bool {
     // If the kernel does not support this, the channel remains.
-    let _ = set_pdeathsig(ENDED);
+    let _ = set_pdeathsig(signal);
     !is_dying(getppid())
+}
+
+/// Returns whether the process that was the parent has ended, or is dying.
+pub fn has_ended(parent: Pid) -> bool {
+    is_dying(parent) || getppid() != parent
 }
 
 /// Returns whether a process has ended or was killed but is still held by the kernel. Returns

@@ -9,6 +9,7 @@ use tracing::warn;
 use super::Daemon;
 use super::stop::Stopping;
 use crate::config::no_such_task;
+use crate::executor::runner::tree::orphans::TasksOf;
 use crate::executor::worker::keeper::{WorkerJob, WorkerNews};
 use crate::executor::worker::messages::{FromWorker, ToWorker};
 use crate::ipc::ToElector;
@@ -18,11 +19,15 @@ impl Daemon {
     /// Gives the worker its configuration, at the start and after each reload.
     pub(super) fn configure_worker(&mut self) {
         let environment = &self.environment;
-        let job = WorkerJob::is_in(&environment.config).then(|| WorkerJob {
-            sources: environment.reloaded.as_ref().unwrap_or(&environment.sources).clone(),
-            host_name: environment.host_name.clone(),
-            shadow: environment.config.node.shadow,
-        });
+        let job =
+            WorkerJob::is_in(&environment.config).then(|| WorkerJob {
+                sources: environment.reloaded.as_ref().unwrap_or(&environment.sources).clone(),
+                host_name: environment.host_name.clone(),
+                shadow: environment.config.node.shadow,
+                is_exclusive: environment.config.tasks.iter().any(|task| {
+                    TasksOf::Boss.include(&task.when) || TasksOf::Role.include(&task.when)
+                }),
+            });
         if job.is_none() {
             self.set_tasks(Vec::new());
         }

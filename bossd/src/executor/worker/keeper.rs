@@ -54,6 +54,8 @@ pub(in crate::executor) struct WorkerJob {
     /// The default name of this member.
     pub(in crate::executor) host_name: String,
     pub(in crate::executor) shadow: bool,
+    /// Some of its tasks must not run on two servers.
+    pub(in crate::executor) is_exclusive: bool,
 }
 
 impl WorkerJob {
@@ -68,7 +70,7 @@ impl WorkerJob {
     }
 
     fn message(self) -> ToWorker {
-        let Self { sources, host_name, shadow } = self;
+        let Self { sources, host_name, shadow, is_exclusive: _ } = self;
         ToWorker::Configuration { sources: Box::new(sources), host_name, shadow }
     }
 }
@@ -123,6 +125,7 @@ impl WorkerKeeper {
             logged: None,
             turn,
             silent: 0,
+            was_exclusive: false,
         };
         spawn_local(life.run());
     }
@@ -162,6 +165,8 @@ struct WorkerLife {
     turn: Span,
     /// The turns since the last sign of life of any worker.
     silent: u32,
+    /// A job of the present worker was [exclusive](WorkerJob::is_exclusive).
+    was_exclusive: bool,
 }
 
 /// Why a worker is not used any more.
@@ -211,6 +216,7 @@ impl WorkerLife {
         let job = self.job.borrow_and_update().clone();
         let end = match job {
             Some(job) => {
+                self.was_exclusive = job.is_exclusive;
                 worker.to.send(job.message());
                 self.orders.set(&worker);
                 self.attend(&mut worker).await
@@ -226,7 +232,7 @@ impl WorkerLife {
             (TasksOf::Role, self.orders.survivors_of_roles().clone()),
         ];
         let spared = self.spared.clone();
-        self.meanwhile(end_programs(pid, spared, survivors)).await;
+        self.meanwhile(end_programs(pid, self.was_exclusive, spared, survivors)).await;
         match end {
             WorkerEnd::Ended => Some(text(status)),
             WorkerEnd::Hangs => Some("did not answer and was killed".to_owned()),
@@ -255,6 +261,7 @@ impl WorkerLife {
                 changed = self.job.changed() => {
                     let job = self.job.borrow_and_update().clone();
                     let Some(job) = job.filter(|_| changed.is_ok()) else { return WorkerEnd::Idle };
+                    self.was_exclusive |= job.is_exclusive;
                     worker.to.send(job.message());
                 }
                 () = rest.take(self.turn) => {
@@ -296,17 +303,22 @@ fn text(status: io::Result<ExitStatus>) -> String {
 }
 
 /// Kills the programs of a worker that has ended. They are children of this process now.
-async fn end_programs(worker: i32, spared: Spared, survivors: [(TasksOf, Survivors); 2]) {
+async fn end_programs(
+    worker: i32,
+    was_exclusive: bool,
+    spared: Spared,
+    survivors: [(TasksOf, Survivors); 2],
+) {
     // Without a time limit: the next worker must not start while tasks of this one may still run.
     let find = async || {
         let spared = spared.clone();
         tokio::task::spawn_blocking(move || orphans(&spared)).await.unwrap_or_default()
     };
-    let below = end_trees(worker, find().await, &spared).await;
+    let below = end_trees(worker, &find, &spared).await;
     let mut left = end_orphans(MARK, &worker.to_string(), find).await;
-    // Nothing tells what these belong to.
+    // Nothing tells whether these belong to a task, if there was any.
     let unmarked: Vec<_> = below.into_iter().filter(|pid| !left.marked.contains(pid)).collect();
-    for (_, survivors) in &survivors {
+    for (_, survivors) in survivors.iter().filter(|_| was_exclusive) {
         survivors.add(&unmarked);
     }
     left.marked.extend(unmarked);

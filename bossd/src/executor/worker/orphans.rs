@@ -24,18 +24,33 @@ pub(in crate::executor) struct RemainingOrphans {
     pub(super) unknown: Vec<i32>,
 }
 
-/// Kills those of the `orphans` that come from this worker, which has ended, with everything below them.
-/// They have its variable or its session. Returns the processes that have survived SIGKILL.
-pub(super) async fn end_trees(worker: i32, orphans: Vec<i32>, spared: &Spared) -> Vec<i32> {
+/// Kills the orphans that come from this worker, which has ended, with everything below them. They have
+/// its variable or its session. `find` returns the present orphans. Returns the processes that have
+/// survived SIGKILL.
+pub(super) async fn end_trees(
+    worker: i32,
+    find: impl AsyncFn() -> Vec<i32>,
+    spared: &Spared,
+) -> Vec<i32> {
     let mut environs = Environs::new(Path::new("/proc"), MARK, Path::new(&worker.to_string()));
-    let marked = environs.search(orphans.clone()).await.having;
     let is_in_session = |pid: i32| getsid(Some(Pid::from_raw(pid))) == Ok(Pid::from_raw(worker));
-    let roots: Vec<_> =
-        orphans.into_iter().filter(|pid| marked.contains(pid) || is_in_session(*pid)).collect();
-    let (spared, runtime) = (spared.clone(), Handle::current());
-    // The walk through /proc can wait for the kernel.
-    let kill = move || runtime.block_on(ProgramTree::of_orphans(&roots).kill(&spared));
-    spawn_blocking(kill).await.unwrap_or_default()
+    let mut left = Vec::new();
+    // An orphan that ends by itself before the kill leaves new ones.
+    for _ in 0..LEAST_WALKS {
+        let mut roots = find().await;
+        let marked = environs.search(roots.clone()).await.having;
+        roots.retain(|pid| marked.contains(pid) || is_in_session(*pid));
+        // One that has survived may have neither.
+        roots.append(&mut left);
+        if roots.is_empty() {
+            break;
+        }
+        let (spared, runtime) = (spared.clone(), Handle::current());
+        // The walk through /proc can wait for the kernel.
+        let kill = move || runtime.block_on(ProgramTree::of_orphans(&roots).kill(&spared));
+        left = spawn_blocking(kill).await.unwrap_or_default();
+    }
+    left
 }
 
 /// Kills all orphans that have this variable. `find` returns the present orphans.

@@ -9,7 +9,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use election::Span;
-use nix::unistd::setsid;
+use nix::sys::signal::Signal;
+use nix::unistd::{getppid, setsid};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::mpsc;
 use tokio::task::LocalSet;
@@ -79,11 +80,13 @@ pub fn run() -> u8 {
 
 /// Serves until the executor has ended.
 async fn serve() -> io::Result<()> {
-    let mut life = signal(SignalKind::from_raw(parent::ENDED as i32))?;
+    // This signal also reaches a worker that is stopped. Nothing else would wake it, in its own session.
+    let (executor, wakes) = (getppid(), Signal::SIGCONT);
+    let mut life = signal(SignalKind::from_raw(wakes as i32))?;
     // These are for the executor. An operator may send one to every bossd process.
     let others = [SignalKind::hangup(), SignalKind::user_defined1(), SignalKind::user_defined2()];
     let _caught = others.map(signal);
-    if !parent::tell_its_end() {
+    if !parent::tell_its_end_by(wakes) {
         return Ok(());
     }
     let channel = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
@@ -98,7 +101,9 @@ async fn serve() -> io::Result<()> {
     loop {
         tokio::select! {
             biased;
-            _ = life.recv() => break,
+            _ = life.recv() => if parent::has_ended(executor) {
+                break;
+            },
             message = from.recv() => match message {
                 Some(message) => handle(&mut works, &message),
                 None => break,

@@ -47,3 +47,22 @@ fn a_worker_that_ends_or_hangs_is_replaced_and_checks_fail_only_while_none_answe
     assert_eq!(bed.boss(), boss, "no other node could be boss");
     bed.judge(Some(&boss));
 }
+
+#[test]
+fn a_worker_that_is_stopped_ends_with_its_bossd() {
+    let mut bed = Bed::prepare(&harness::plan(&["alpha"]));
+    let file = bed.node(0).dir.join("node.toml");
+    let text = fs::read_to_string(&file).expect("read");
+    fs::write(&file, text + "\n[[check]]\nname = \"web\"\nrun = [\"/bin/true\"]\n")
+        .expect("written");
+    bed.start_all().expect("started");
+    bed.boss();
+    let stopped = worker(&bed).expect("it runs");
+    let state = format!("/proc/{stopped}/status");
+    kill(stopped, Signal::SIGSTOP).expect("ours");
+    until("that it stands still", || {
+        fs::read_to_string(&state).ok().filter(|it| it.contains("State:\tT"))
+    });
+    kill(bed.node(0).executor().expect("it runs"), Signal::SIGKILL).expect("ours");
+    until("the end of the worker", || worker(&bed).is_none().then_some(()));
+}

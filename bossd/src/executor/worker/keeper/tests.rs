@@ -15,6 +15,7 @@ use crate::testing::alone;
 fn keep(bench: &Bench, script: &str) -> WorkerKeeper {
     let environment = bench.environment();
     let job = WorkerJob {
+        is_exclusive: false,
         sources: environment.sources.clone(),
         host_name: environment.host_name.clone(),
         shadow: false,
@@ -79,7 +80,7 @@ fn a_busy_host_kills_what_a_worker_has_left() {
             drop(tokio::task::spawn_blocking(|| std::thread::sleep(Duration::from_millis(400))));
             let survivors =
                 [TasksOf::Boss, TasksOf::Role].map(|whose| (whose, Survivors::default()));
-            end_programs(7, Spared::default(), survivors).await;
+            end_programs(7, true, Spared::default(), survivors).await;
         });
         let stat = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
         assert!(stat.is_empty() || stat.contains(") Z "), "{stat}");
