@@ -40,13 +40,17 @@ mod tests {
         let parent = tempfile::tempdir().expect("a directory");
         let dir = parent.path().join("boss-playground-panics");
         fs::create_dir(&dir).expect("made");
-        let mut daemon = Command::new("sleep")
-            .arg("600")
+        let mut daemon = Command::new("/bin/sh")
+            .args(["-c", "echo; read -r line"])
             .env(MARK, dir.join("alpha"))
             .process_group(0)
-            .stdin(Stdio::null())
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
             .spawn()
             .expect("a process");
+        // While a process is being loaded, the kernel does not show its environment.
+        daemon.stdout.take().expect("piped").read_exact(&mut [0]).expect("it runs");
+        assert_eq!(processes::of(&dir).len(), 1);
         let pair = openpty(None, None).expect("a terminal");
         let before = tcgetattr(&pair.slave).expect("a terminal");
         let end = || Stdio::from(pair.slave.try_clone().expect("an end"));
