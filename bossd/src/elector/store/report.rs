@@ -35,8 +35,8 @@ impl LoggedState {
         if view.broke_its_word && !self.has_broken {
             error!(
                 message_id = journal::STORE_BROKE_ITS_WORD,
-                "{store} has lost a change that it had confirmed: was it restored, or deleted? It has no vote until \
-                 both servers are connected"
+                "{store} has lost a change that it had confirmed: was it restored, or deleted? It has \
+                 no vote until both servers are connected"
             );
         }
         self.has_broken = view.broke_its_word;

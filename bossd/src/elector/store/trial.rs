@@ -12,7 +12,7 @@ const LONGEST_PAUSE: Span = Span::from_secs(300);
 pub(super) enum TrialResult {
     MayWrite,
     CannotWrite(Failure),
-    /// The proxy reports that itself.
+    /// This says nothing about writes. If the record cannot be read either, the proxy reports that.
     CannotRead,
 }
 

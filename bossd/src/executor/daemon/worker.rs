@@ -19,15 +19,15 @@ impl Daemon {
     /// Gives the worker its configuration, at the start and after each reload.
     pub(super) fn configure_worker(&mut self) {
         let environment = &self.environment;
-        let job =
-            WorkerJob::is_in(&environment.config).then(|| WorkerJob {
-                sources: environment.reloaded.as_ref().unwrap_or(&environment.sources).clone(),
-                host_name: environment.host_name.clone(),
-                shadow: environment.config.node.shadow,
-                is_exclusive: environment.config.tasks.iter().any(|task| {
-                    TasksOf::Boss.include(&task.when) || TasksOf::Role.include(&task.when)
-                }),
-            });
+        let is_exclusive = environment.config.tasks.iter().any(|task| {
+            [TasksOf::Boss, TasksOf::Role].iter().any(|whose| whose.include(&task.when))
+        });
+        let job = WorkerJob::is_in(&environment.config).then(|| WorkerJob {
+            sources: environment.reloaded.as_ref().unwrap_or(&environment.sources).clone(),
+            host_name: environment.host_name.clone(),
+            shadow: environment.config.node.shadow,
+            is_exclusive,
+        });
         if job.is_none() {
             self.set_tasks(Vec::new());
         }
