@@ -1,6 +1,7 @@
 //! Candidates: counting pre-votes (C2) and votes (E1).
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use crate::cluster_state::Cause;
 use crate::id::{NodeId, Term};
@@ -145,6 +146,9 @@ impl Node {
         self.term_generation = self.outbox.changed();
         self.campaign.count_vote(&kind);
         let version = self.hard.state.version;
+        if self.sabotage.is(Mutant::E1PublishesEarly) && !self.hard.state.is_unborn() {
+            Arc::make_mut(&mut self.hard.state).version.term = term;
+        }
         self.standing = Mode::Candidate(Candidate {
             kind: kind.clone(),
             tally: VoteTally::default(),

@@ -168,6 +168,12 @@ impl Node {
         if self.sabotage.is(Mutant::L1CountsFromReceipt) {
             heartbeat = Some(SentHeartbeat { seq, sent: now, lease });
         }
+        if self.sabotage.is(Mutant::N5LeasesForLong)
+            && self.hard.state.members.store().is_some_and(|(store, _)| store == from)
+        {
+            let lease = self.hard.state.timing.record_promise();
+            heartbeat = heartbeat.map(|heartbeat| SentHeartbeat { lease, ..heartbeat });
+        }
         let progress = leader.progress.entry(from.clone()).or_default();
         progress.facts = facts;
         let ahead = |epoch: &Epoch| epoch.0.saturating_sub(leader.term.0);

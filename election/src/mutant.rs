@@ -108,6 +108,8 @@ mutants! {
     C2VotesAlike,
     /// E1: the state is not published again in the new term.
     E1SkipsRestamp,
+    /// E1: a candidate gives its state a version of the new term before it is elected.
+    E1PublishesEarly,
     /// A1: an accepted heartbeat promises nothing.
     A1PromisesNothing,
     /// A1: a heartbeat with a shorter promise ends a longer one.
@@ -274,12 +276,22 @@ mutants! {
     N2VotesWithinPromise,
     /// N2: a promise in the record is over after half of its time.
     N2WaitsHalf,
+    /// N3: the record votes for a candidate with an older state than its own.
+    N3IgnoresVersion,
+    /// N4: a leader writes its promise over a record of a later term.
+    N4AcceptsLowerTerm,
+    /// N5: a promise counts from the answer of the store, not from the request.
+    N5CountsFromAnswer,
+    /// N5: an answer of the record supports a lease that is as long as its promise.
+    N5LeasesForLong,
     /// N5: heartbeats are answered although the promise in the record does not cover them.
     N5AnswersBeyond,
     /// N6: a node does not adopt the newer state in the record.
     N6KeepsOldState,
     /// N8: the record is released while a lease may rest on it.
     N8ReleasesEarly,
+    /// N8: the promise of an earlier write counts after the release has left.
+    N8CountsOldWrites,
     /// N10: a promise that was lost, and a record that was brought back, go unnoticed.
     N10TrustsTheStore,
     /// X7: a demote that has failed is not tried again.

@@ -45,7 +45,7 @@ impl Proxy {
                 if let Some((purpose, record)) = write {
                     self.seen = Some(Seen::of(&record));
                     self.has_read(now, Found::Record(Known { tag, record, since: now }));
-                    self.has_landed(purpose, sent);
+                    self.has_landed(now, node, purpose, sent);
                 }
             }
             StoreAnswer::Changed => self.is_stale = true,
@@ -93,12 +93,13 @@ impl Proxy {
         if let Some((purpose, sent)) = own.map(|it| (it.purpose, it.sent))
             && self.trusts(life)
         {
-            self.has_landed(purpose, sent);
+            self.has_landed(now, node, purpose, sent);
         }
     }
 
     /// N5: the record is what this proxy has written.
-    fn has_landed(&mut self, purpose: Purpose, sent: Moment) {
+    fn has_landed(&mut self, now: Moment, node: &Node, purpose: Purpose, sent: Moment) {
+        let sent = if node.sabotage.is(Mutant::N5CountsFromAnswer) { now } else { sent };
         self.outdated_at = self.outdated_at.filter(|at| sent.boot < at.boot);
         let Found::Record(known) = &self.found else { return };
         let (life, version) = (known.record.incarnation, known.record.state.version);

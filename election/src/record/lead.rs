@@ -117,7 +117,7 @@ impl Proxy {
         }
         let Some(known) = self.voter(node) else { return };
         let (record, since) = (known.record.clone(), known.since);
-        if record.term > leader.term {
+        if record.term > leader.term && !node.sabotage.is(Mutant::N4AcceptsLowerTerm) {
             // R1: the node has to go above it.
             if self.heartbeat.take().is_some() {
                 let (version, facts) = (record.state.version, Facts::default());

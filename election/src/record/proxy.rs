@@ -322,6 +322,7 @@ impl Proxy {
             Found::Unknown | Found::Missing => None,
         };
         match purpose {
+            Purpose::Release if node.sabotage.is(Mutant::N8CountsOldWrites) => {}
             // N8: this write may land at any time from now on.
             Purpose::Release => {
                 self.written.clear();

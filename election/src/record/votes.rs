@@ -120,6 +120,8 @@ impl Proxy {
         {
             return Some(Refusal::Voted(voted.clone()));
         }
-        (version < record.state.version).then_some(Refusal::OldVersion(record.state.version))
+        let is_older =
+            version < record.state.version && !node.sabotage.is(Mutant::N3IgnoresVersion);
+        is_older.then_some(Refusal::OldVersion(record.state.version))
     }
 }

@@ -33,13 +33,7 @@ impl Environment for World {
     }
 
     fn ask_store(&mut self, host: HostId, life: u64, request: StoreRequest) {
-        let Some(store) = &self.cluster.store else { return };
-        let way = store.way;
-        if store.away.contains(&host) {
-            self.cluster.store_fails_after(2 * way, (host, life), request.id);
-        } else {
-            self.cluster.ask_store_after(way, Some(way), (host, life), request);
-        }
+        self.ask_store_by_rules(host, life, request);
     }
 
     fn write(&mut self, host: HostId, life: u64, write: Write) {

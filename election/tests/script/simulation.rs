@@ -12,6 +12,7 @@ use world::{Clock, Event, HostId, Instant, MILLI, Outcome, Settings, SimulatedSt
 use super::messages::Messages;
 use super::oracle::Oracle;
 use super::roles::Roles;
+use super::store::Requests;
 
 pub(crate) type Cluster = world::Cluster<Own, std::convert::Infallible>;
 pub(crate) type Host = world::Host<Own>;
@@ -54,8 +55,7 @@ pub(crate) struct World {
     pub(crate) oracle: Oracle,
     pub(crate) roles: Roles,
     pub(crate) log: Vec<Line>,
-    /// How often the record was written before the last `mark`.
-    pub(crate) writes_before: u64,
+    pub(crate) requests: Requests,
 }
 
 fn host(index: usize, name: &NodeId, file: &ClusterState) -> Host {
@@ -97,7 +97,7 @@ impl World {
             oracle: Oracle::default(),
             roles: Roles::default(),
             log: Vec::new(),
-            writes_before: 0,
+            requests: Requests::default(),
         };
         world.cluster.store = state.members.store().map(|_| SimulatedStore::default());
         for host in 0..world.cluster.hosts.len() {

@@ -5,13 +5,35 @@
 //! promise in the record and at the writes since the last `mark`. `run until store written` waits for one.
 //! `store reload HOST` is a reload of that host. `expect store usable=alpha unusable=beta` says which hosts
 //! count on the vote of the record.
+//!
+//! Until `store back`, `store mute HOST` loses the answers to that host, `store reads HOST` fails its writes,
+//! and `store hold HOST` keeps them on their way. `store land` carries out those that were kept.
 
-use election::{Address, Kind, Member, MemberChange, NodeId};
-use world::SimulatedStore;
+use std::collections::BTreeMap;
+
+use election::{Address, Kind, Member, MemberChange, NodeId, StoreOrder, StoreRequest};
+use world::{HostId, SimulatedStore};
 
 use super::Stage;
 use super::simulation::World;
 use super::words::{number, span, value};
+
+/// What happens to the requests of a host.
+#[derive(Clone, Copy)]
+enum Way {
+    Mute,
+    Reads,
+    Hold,
+}
+
+/// What a script does to requests, and what it counts.
+#[derive(Default)]
+pub(crate) struct Requests {
+    ways: BTreeMap<HostId, Way>,
+    held: Vec<StoreOrder>,
+    /// How often the record was written before the last `mark`.
+    writes_before: u64,
+}
 
 fn address() -> Address {
     Address::Store("s3:https://store.example/boss/web".to_owned())
@@ -38,10 +60,12 @@ pub(super) fn moved(node: NodeId) -> MemberChange {
 impl Stage {
     pub(super) fn change_store(&mut self, words: &[&str]) -> Result<(), String> {
         let host = match words {
-            ["away" | "back" | "reload", name] => Some(self.host(name)?),
+            ["away" | "back" | "reload" | "mute" | "reads" | "hold", name] => {
+                Some(self.host(name)?)
+            }
             _ => None,
         };
-        let cluster = &mut self.world()?.cluster;
+        let World { cluster, requests, .. } = self.world()?;
         if let (["reload", _], Some(host)) = (words, host) {
             let now = cluster.clock(host);
             let proxy = cluster.hosts[host].elector.as_mut().and_then(|it| it.proxy.as_mut());
@@ -53,7 +77,20 @@ impl Stage {
         match words {
             ["away"] => store.away.extend(0..hosts),
             ["away", _] => store.away.extend(host),
-            ["back", ..] => store.away.retain(|away| host.is_some_and(|host| host != *away)),
+            ["back", ..] => {
+                let is_another = |other: &HostId| host.is_some_and(|host| host != *other);
+                store.away.retain(is_another);
+                requests.ways.retain(|other, _| is_another(other));
+            }
+            ["mute", _] => requests.ways.extend(host.zip(Some(Way::Mute))),
+            ["reads", _] => requests.ways.extend(host.zip(Some(Way::Reads))),
+            ["hold", _] => requests.ways.extend(host.zip(Some(Way::Hold))),
+            ["land"] if requests.held.is_empty() => return Err("no write is held".to_owned()),
+            ["land"] => {
+                for order in requests.held.drain(..) {
+                    store.answer(&order);
+                }
+            }
             ["hashes"] => store.breaks.tags_are_hashes = true,
             ["delete"] => store.delete(),
             [_] if value(words, "slow").is_some() => {
@@ -71,6 +108,23 @@ impl Stage {
 }
 
 impl World {
+    pub(super) fn ask_store_by_rules(&mut self, host: HostId, life: u64, request: StoreRequest) {
+        let Some(store) = &self.cluster.store else { return };
+        let (way, from) = (store.way, (host, life));
+        let is_write = matches!(request.order, StoreOrder::Swap { .. });
+        match self.requests.ways.get(&host) {
+            _ if store.away.contains(&host) => {
+                self.cluster.store_fails_after(2 * way, from, request.id);
+            }
+            Some(Way::Mute) => self.cluster.ask_store_after(way, None, from, request),
+            Some(Way::Reads) if is_write => {
+                self.cluster.store_fails_after(2 * way, from, request.id);
+            }
+            Some(Way::Hold) if is_write => self.requests.held.push(request.order),
+            _ => self.cluster.ask_store_after(way, Some(way), from, request),
+        }
+    }
+
     pub(crate) fn check_store(&self, words: &[&str]) -> Result<(), String> {
         let store = self.cluster.store.as_ref().ok_or("no store")?;
         for word in words {
@@ -107,11 +161,11 @@ impl World {
 
     /// Counts the writes from now on.
     pub(crate) fn mark_store(&mut self) {
-        self.writes_before += self.writes();
+        self.requests.writes_before += self.writes();
     }
 
     /// The number of writes since the last `mark`.
     pub(crate) fn writes(&self) -> u64 {
-        self.cluster.store.as_ref().map_or(0, SimulatedStore::writes) - self.writes_before
+        self.cluster.store.as_ref().map_or(0, SimulatedStore::writes) - self.requests.writes_before
     }
 }
