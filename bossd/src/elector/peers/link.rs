@@ -47,7 +47,8 @@ pub(super) struct PeerLink {
     /// connection returns its id and the reason.
     channels: JoinSet<Option<(u64, String)>>,
     waiting: Option<Pending<()>>,
-    dialling: Option<Pending<Result<CandidateConnection, Setback>>>,
+    /// `None` is the result if the peer has connected before it was its turn.
+    dialling: Option<Pending<Option<Result<CandidateConnection, Setback>>>>,
     backoff: Backoff,
 }
 
@@ -62,7 +63,7 @@ enum LinkEvent {
     Candidate(CandidateConnection),
     Ended(u64, String),
     Dial,
-    Dialled(Result<CandidateConnection, Setback>),
+    Dialled(Option<Result<CandidateConnection, Setback>>),
     /// The peer was removed from the member list.
     Removed,
     Nothing,
@@ -94,14 +95,16 @@ impl PeerLink {
                 LinkEvent::Candidate(candidate) => self.consider(candidate).await,
                 LinkEvent::Ended(id, reason) => self.ended(id, reason).await,
                 LinkEvent::Dial => self.dial(),
-                LinkEvent::Dialled(Ok(candidate)) => {
+                LinkEvent::Dialled(Some(Ok(candidate))) => {
                     self.dialling = None;
                     self.consider(candidate).await;
                 }
-                LinkEvent::Dialled(Err(setback)) => {
+                LinkEvent::Dialled(outcome) => {
                     self.dialling = None;
-                    let address = self.peer.listed().address;
-                    self.shared.report(&self.peer, Direction::Dialled, address, &setback).await;
+                    if let Some(Err(setback)) = outcome {
+                        let address = self.peer.listed().address;
+                        self.shared.report(&self.peer, Direction::Dialled, address, &setback).await;
+                    }
                     if self.current.is_none() {
                         self.redial();
                     }
@@ -136,9 +139,16 @@ impl PeerLink {
         if self.current.is_none() && self.dialling.is_none() {
             let (shared, peer) = (Arc::clone(&self.shared), Arc::clone(&self.peer));
             self.dialling = Some(Box::pin(async move {
+                let mut _turn = None;
+                if !peer.listed().votes {
+                    _turn = shared.observer_dials.acquire().await.ok();
+                    if peer.is_connected() {
+                        return None;
+                    }
+                }
                 let found = shared.elsewhere(&peer);
                 let outcome = attempt(&shared, &peer, found).await;
-                outcome.map_err(|setback| peer.elsewhere.explain(found, setback))
+                Some(outcome.map_err(|setback| peer.elsewhere.explain(found, setback)))
             }));
         }
     }

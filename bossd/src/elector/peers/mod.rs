@@ -190,6 +190,7 @@ impl Peers {
             joining: OnceLock::new(),
             endpoint,
             socket,
+            observer_dials: tokio::sync::Semaphore::new(shared::OBSERVER_DIALS),
             tls,
             roster: watch::Sender::new(Arc::new(Roster::default())),
             notice: RwLock::default(),

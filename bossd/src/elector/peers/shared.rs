@@ -8,7 +8,7 @@ use std::sync::{Arc, OnceLock, PoisonError, RwLock};
 use control::identity::Identity;
 use quinn::{Connection, ConnectionError, Endpoint};
 use rustls_pki_types::CertificateDer;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{Semaphore, mpsc, watch};
 use tracing::{debug, info, warn};
 
 use super::agreement;
@@ -25,6 +25,10 @@ use super::{PeerEvent, PeerSettings};
 use crate::elector::joining::Joining;
 use crate::journal;
 
+/// An attempt to dial a host that is off takes a second, and its packets occupy the send buffer for
+/// longer. Hundreds of observers would fill it. Those that run need no turn, because they dial too.
+pub(super) const OBSERVER_DIALS: usize = 4;
+
 pub(super) struct PeerLayer {
     pub(super) settings: PeerSettings,
     pub(super) unborn: AtomicBool,
@@ -38,6 +42,8 @@ pub(super) struct PeerLayer {
     pub(super) endpoint: Endpoint,
     /// The socket of the endpoint.
     pub(super) socket: Arc<Socket>,
+    /// A permit for each member without a vote that is being dialled, up to [`OBSERVER_DIALS`].
+    pub(super) observer_dials: Semaphore,
     pub(super) tls: Tls,
     /// The ids of the cluster, beginning with that of the state directory.
     pub(super) cluster_ids: RwLock<Arc<[u128]>>,

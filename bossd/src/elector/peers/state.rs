@@ -97,6 +97,8 @@ struct ConnectionState {
     resolved: Vec<SocketAddr>,
     /// The address of this host that the system first chose for this peer.
     first_source: Option<IpAddr>,
+    /// The address that replaces it if the present attempt is answered.
+    next_source: Option<IpAddr>,
     /// The number of attempts in a row that got no answer.
     unanswered: u32,
     /// The id of the connection that was lost last, for Hello. 0 if none exists.
@@ -123,6 +125,7 @@ impl PeerState {
             queued_bytes: 0,
             dropped: 0,
             first_source: None,
+            next_source: None,
             unanswered: 0,
             lost: 0,
         };

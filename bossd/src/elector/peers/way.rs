@@ -42,7 +42,8 @@ pub(in crate::elector) fn own_addresses() -> Vec<OwnEnd> {
 /// This host may not have that address, because it is behind NAT, or because the name maps to the
 /// loopback address here. It then dials from the address that the system chose before any hook had
 /// run. If the member does not answer, that address is also tried from time to time, because the
-/// member may be reached through another network.
+/// member may be reached through another network. If the route leads through another interface by now,
+/// for example a tunnel that came up later, the address of that one is tried, and kept if it works.
 pub(super) async fn source(shared: &PeerLayer, peer: &PeerState, to: SocketAddr) -> Option<IpAddr> {
     let settings = &shared.settings;
     if !settings.listen.ip().is_unspecified() {
@@ -64,7 +65,21 @@ pub(super) async fn source(shared: &PeerLayer, peer: &PeerState, to: SocketAddr)
     };
     let own =
         listed.into_iter().map(|address| address.ip()).find(|ip| can_reach(ip) && is_here(ip));
-    choose(to.ip(), own, first, peer.unanswered())
+    let unanswered = peer.unanswered();
+    let interface = |ip: Option<IpAddr>| here.iter().find(|own| Some(own.ip) == ip).map(device);
+    let moved = is_for_other_way(unanswered).then(usual).flatten();
+    let moved = moved.filter(|moved| interface(Some(*moved)) != interface(first));
+    peer.try_source(moved);
+    choose(to.ip(), own, moved.or(first), unanswered)
+}
+
+fn is_for_other_way(unanswered: u32) -> bool {
+    unanswered % EVERY_OTHER_WAY == EVERY_OTHER_WAY - 1
+}
+
+/// Returns the name of the interface without its label, as in eth0:web.
+fn device(own: &OwnEnd) -> &str {
+    own.interface.split(':').next().unwrap_or_default()
 }
 
 /// Chooses between the member's own address and the one that the system chose first.
@@ -76,7 +91,7 @@ fn choose(
 ) -> Option<IpAddr> {
     // The first one may be of the other kind (IPv4 or IPv6), if the member has another address now.
     let first = first.filter(|from| from.is_ipv4() == to.is_ipv4());
-    if unanswered % EVERY_OTHER_WAY == EVERY_OTHER_WAY - 1 { first.or(own) } else { own.or(first) }
+    if is_for_other_way(unanswered) { first.or(own) } else { own.or(first) }
 }
 
 /// Returns the address that the system chooses for `to`. This sends no packet.
@@ -98,8 +113,6 @@ pub(in crate::elector) fn not_virtual(
     if !virtual_ips.contains(&ip) {
         return Some(ip);
     }
-    // The name may have a label, as in eth0:web.
-    let device = |own: &OwnEnd| own.interface.split(':').next().unwrap_or_default().to_owned();
     let wanted = here.iter().find(|own| own.ip == ip).map(device);
     let is_usable = |own: &&OwnEnd| {
         let is_local = match own.ip {

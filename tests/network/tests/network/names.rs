@@ -36,14 +36,40 @@ fn true_line(member: usize) -> String {
     format!("{} {}", address(member), names()[member])
 }
 
+/// As the Debian installer writes it.
+fn debian_line(host: usize, member: usize) -> String {
+    if host == member { format!("127.0.1.1 {}", names()[member]) } else { true_line(member) }
+}
+
+#[test]
+fn members_that_start_before_their_network_connect_when_it_is_there() {
+    let Some((mut site, _files)) = by_names(debian_line) else { return };
+    for host in 0..3 {
+        // Until then, the default route leads elsewhere.
+        let lines = format!(
+            "address del {}/24 dev eth0\nlink add out0 type veth peer name out1\n\
+             link set out0 up\nlink set out1 up\naddress add 198.51.100.{}/24 dev out0\n\
+             route add default via 198.51.100.254\n",
+            address(host),
+            host + 1
+        );
+        site.lan().host(host).ip(&lines).expect("our own host");
+    }
+    site.start_all().expect("started");
+    for host in 0..3 {
+        site.logged(host, "not connected");
+    }
+    for host in 0..3 {
+        let line = format!("address add {}/24 dev eth0\n", address(host));
+        site.lan().host(host).ip(&line).expect("our own host");
+    }
+    let boss = site.boss();
+    site.judge(Some(&boss));
+}
+
 #[test]
 fn a_cluster_forms_where_each_hosts_own_name_is_a_loopback_address() {
-    // As the Debian installer writes it.
-    let own = |host, member| {
-        let name = names()[member];
-        if host == member { format!("127.0.1.1 {name}") } else { true_line(member) }
-    };
-    let Some((mut site, _files)) = by_names(own) else { return };
+    let Some((mut site, _files)) = by_names(debian_line) else { return };
     site.start_all().expect("started");
     let boss = site.boss();
     for host in 0..3 {

@@ -41,8 +41,8 @@ pub struct Merged {
     incarnation: Incarnation,
     cluster: ClusterId,
     state: ClusterState,
-    /// A member has sent `state`, so that others need not send it again.
-    is_heard: bool,
+    /// The message with `state`, if a member has sent it. Others need not send it again.
+    published: Option<Envelope>,
     /// The cluster has made this node a member.
     is_listed: bool,
     sources: BTreeMap<String, MemberNews>,
@@ -76,7 +76,7 @@ impl Merged {
             incarnation,
             cluster,
             state,
-            is_heard: false,
+            published: None,
             is_listed: false,
             sources: BTreeMap::new(),
             viewer: None,
@@ -96,7 +96,7 @@ impl Merged {
     /// Returns the term and the index of the state that a member has sent.
     pub fn has(&self) -> Option<(u64, u64)> {
         let Version { term, index } = self.state.version;
-        self.is_heard.then_some((term.0, index))
+        self.published.is_some().then_some((term.0, index))
     }
 
     /// Returns whether the cluster has made this node a member. Then its connections have to end: the
@@ -209,7 +209,7 @@ impl Merged {
     fn adopt(&mut self, mut envelope: Envelope) -> Option<PeerEvent> {
         let Message::Publish { state } = &envelope.message else { return None };
         if state.version < self.state.version
-            || (state.version == self.state.version && self.is_heard)
+            || (state.version == self.state.version && self.published.is_some())
         {
             return None;
         }
@@ -219,9 +219,17 @@ impl Merged {
         self.role = self.role_in(state);
         own.roles.given.extend(self.role.iter().map(|role| (self.me.clone(), role.clone())));
         own.roles.last = own.roles.last.max(self.last);
-        (self.state, self.is_heard) = (own.clone(), true);
+        self.state = own.clone();
         envelope.message = Message::Publish { state: own.into() };
-        Some(from_leader(&envelope))
+        Some(from_leader(self.published.insert(envelope)))
+    }
+
+    /// Returns the state again if the driver `has` an older one, as after a write that its disk has refused.
+    /// The message also tells who leads, so a member must still know that leader.
+    pub fn again(&self, has: Version) -> Option<PeerEvent> {
+        let published = self.published.as_ref().filter(|_| has < self.state.version)?;
+        let mut leaders = self.sources.values().filter_map(|source| source.leader.as_ref());
+        leaders.any(|(_, leader)| leader.term == published.term).then(|| from_leader(published))
     }
 
     /// Returns the role that this node has from now on. It keeps its epoch while the role is the same.

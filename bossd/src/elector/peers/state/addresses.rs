@@ -22,15 +22,25 @@ impl PeerState {
         state.first_source
     }
 
+    /// Sets the address that replaces the first one if the next attempt is answered.
+    pub(in crate::elector::peers) fn try_source(&self, next: Option<IpAddr>) {
+        self.lock().next_source = next;
+    }
+
     /// Records whether an attempt to dial was answered.
     pub(in crate::elector::peers) fn note_answer(&self, is_there: bool) {
         let mut state = self.lock();
+        state.first_source = state.next_source.take().filter(|_| is_there).or(state.first_source);
         state.unanswered = if is_there { 0 } else { state.unanswered.saturating_add(1) };
     }
 
     /// Returns the number of attempts in a row that got no answer.
     pub(in crate::elector::peers) fn unanswered(&self) -> u32 {
         self.lock().unanswered
+    }
+
+    pub(in crate::elector::peers) fn is_connected(&self) -> bool {
+        self.lock().in_use.is_some()
     }
 
     /// Returns whether the connection in use leads to this address.
