@@ -77,7 +77,7 @@ pub(super) fn read_anew(
     let facts = tls_files::check(&config, &tls, &before.tls).map_err(|(error, restart)| {
         [Some(error.to_string()), restart].into_iter().flatten().collect::<Vec<_>>()
     })?;
-    let store = match store_files::for_reload(&config) {
+    let store = match store_files::for_reload(&config, before.store.as_ref()) {
         Ok(files) => Some(files),
         // The certificates were renewed, which must not wait for an operator.
         Err(_) if only_certificates => None,

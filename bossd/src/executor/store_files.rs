@@ -25,17 +25,31 @@ pub(super) fn for_elector(config: &Config) -> Result<StoreFiles, String> {
 
 /// The same, but credentials that no kind of store can use are an error: those in use may be what keeps
 /// a boss acting. Those of another kind are needed to move the record.
-pub(super) fn for_reload(config: &Config) -> Result<StoreFiles, String> {
+pub(super) fn for_reload(
+    config: &Config,
+    in_use: Option<&StoreFiles>,
+) -> Result<StoreFiles, String> {
     let files = for_elector(config)?;
-    let fits =
-        |kind| files.credentials.as_ref().is_none_or(|it| Credentials::parse(it, kind).is_ok());
-    let place = config::store_of(config).and_then(|address| Place::parse(address).ok());
-    if let Some(place) = place
-        && ![Kind::S3, Kind::Azure, Kind::Google, Kind::Etcd].into_iter().any(fits)
-    {
-        credentials(config, &files, &place)?;
+    let fit = |text: &String| {
+        let kinds = [Kind::S3, Kind::Azure, Kind::Google, Kind::Etcd];
+        kinds.into_iter().any(|kind| Credentials::parse(text, kind).is_ok())
+    };
+    if files.credentials.as_ref().is_none_or(fit) {
+        return Ok(files);
     }
-    Ok(files)
+    if let Some(place) = config::store_of(config).and_then(|address| Place::parse(address).ok()) {
+        return credentials(config, &files, &place).map(|_| files);
+    }
+    // An operator may have added a store since the start. If that is a program, it reads its own.
+    if !in_use.and_then(|in_use| in_use.credentials.as_ref()).is_some_and(fit) {
+        return Ok(files);
+    }
+    let file = config.store.as_ref().and_then(|section| section.credentials.as_deref());
+    Err(format!(
+        "{}: no kind of store can use these credentials; see \"Addresses and credentials\" in \
+         boss-witness(7)",
+        file.unwrap_or(Path::new("[store] credentials")).display()
+    ))
 }
 
 /// Returns what would keep this server from using the store of its cluster.toml, as far as its own files
@@ -219,6 +233,27 @@ mod tests {
         let why = check(&config("run:/nowhere/store web", "")).expect_err("it is missing");
         assert!(why.starts_with("/nowhere/store, the program of the store: "), "{why}");
         assert_eq!(check(&config("run:/bin/sh web", "")), Ok(()));
+    }
+
+    #[test]
+    fn a_reload_keeps_the_credentials_of_a_store_that_is_not_in_the_file_from_being_broken() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let key = directory.path().join("store.key");
+        let text = "[cluster]\nname = \"web\"\n\
+                    [[member]]\nname = \"alpha\"\naddress = \"127.0.0.1:26770\"\n\
+                    [store]\ncredentials = \"store.key\"\n";
+        let cluster = Source { path: "cluster.toml".into(), text: text.to_owned() };
+        let directory = directory.path().into();
+        let sources = Sources { cluster, node: None, directory, own_address: None };
+        let config = config::parse(&sources, "alpha").expect("valid");
+        fs::write(&key, "user = boss\npassword = geheim\n").expect("ours");
+        fs::set_permissions(&key, fs::Permissions::from_mode(0o600)).expect("ours");
+        let in_use = for_reload(&config, None).expect("they are for etcd");
+        fs::write(&key, "usr = boss\n").expect("ours");
+        let why = for_reload(&config, Some(&in_use)).expect_err("it is misspelt");
+        assert!(why.contains("store.key: no kind of store"), "{why}");
+        let of_a_program = for_elector(&config).expect("readable");
+        assert!(for_reload(&config, Some(&of_a_program)).is_ok());
     }
 
     #[test]

@@ -57,6 +57,8 @@ pub enum Mood {
 
 /// The id of a key that may not write.
 pub const READER: &str = "reader";
+/// The access key that may only read the record itself.
+pub const RECORD_READER: &str = "record-reader";
 
 /// A running store. Dropping it ends it.
 #[derive(Debug)]
@@ -151,6 +153,13 @@ impl State {
         if let Mood::Refuses(status) = self.mood {
             return answer(status, "", b"");
         }
+        let is_from = |user: &str| {
+            let user = format!("Credential={user}/");
+            request.header("authorization").is_some_and(|it| it.contains(&user))
+        };
+        if is_from(RECORD_READER) && request.key.contains(".check-") {
+            return answer(403, "", b"");
+        }
         let versions = self.objects.entry(request.key.clone()).or_default();
         let present = versions.last();
         if request.method == "GET" {
@@ -159,8 +168,7 @@ impl State {
                 None => answer(404, "", NO_SUCH_KEY),
             };
         }
-        let may_only_read = format!("Credential={READER}/");
-        if request.header("authorization").is_some_and(|it| it.contains(&may_only_read)) {
+        if is_from(READER) || is_from(RECORD_READER) {
             return answer(403, "", b"");
         }
         let fits = match (request.header("if-match"), request.header("if-none-match")) {

@@ -144,9 +144,9 @@ impl OpenRecord {
         match work {
             StoreWork::Recall => StoreResult::Recalled(self.recall(helpers).await),
             StoreWork::Check => StoreResult::Checked(self.check(helpers).await),
-            StoreWork::TryWrite => StoreResult::Tried(match self.beside(helpers) {
-                Ok(object) => try_write(&object).await,
-                Err(_) => TrialResult::CannotRead,
+            StoreWork::TryWrite => StoreResult::Tried(match (self.beside(helpers), &self.object) {
+                (Ok(object), Ok(record)) => try_write(&object, record).await,
+                _ => TrialResult::CannotRead,
             }),
             StoreWork::Ask { request: StoreRequest { id, order }, state } => {
                 let answer = match &self.object {

@@ -16,9 +16,17 @@ pub(super) enum TrialResult {
     CannotRead,
 }
 
-/// Writes to the object of the check.
-pub(super) async fn try_write(object: &impl Store) -> TrialResult {
-    let Ok(found) = object.read().await else { return TrialResult::CannotRead };
+/// Writes to the `object` of the check, which is beside the `record`.
+pub(super) async fn try_write(object: &impl Store, record: &impl Store) -> TrialResult {
+    let found = match object.read().await {
+        Ok(found) => found,
+        // The credentials are only for the record, and maybe only for reading it.
+        Err(Failure::Refused(why)) if record.read().await.is_ok() => {
+            let why = format!("the object for checks beside the record is refused: {why}");
+            return TrialResult::CannotWrite(Failure::Refused(why));
+        }
+        Err(_) => return TrialResult::CannotRead,
+    };
     let text = format!("boss trial {:016x}\n", crate::elector::seed());
     match object.swap(found.as_ref().map(|it| it.tag.as_str()), text.as_bytes()).await {
         // A store looks at the condition only for those who may write.

@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt;
 
 use bossctl::playground::cluster::Plan;
 use control::model::{Kind, Level, Member, Standing, Status};
-use harness::store::{Mood, READER, StoreServer, TIE, is_free, with_record};
+use harness::store::{Mood, READER, RECORD_READER, StoreServer, TIE, is_free, with_record};
 use harness::{Acting, Bed, agreed, until};
 
 use crate::hooks_under_fire::ctl;
@@ -195,6 +195,10 @@ fn credentials_that_would_prevent_a_failover_are_noticed_at_once() {
     with_s3_keys(&bed);
     assert!(reload(&bed, follower).taken);
     all_say(&mut bed, "that it can write again", |status| !has_alarm(status));
+    let keys = format!("aws_access_key_id = {RECORD_READER}\naws_secret_access_key = x\n");
+    with_credentials(&bed, &keys);
+    assert!(reload(&bed, follower).taken);
+    all_say(&mut bed, "that it cannot even try a write", has_alarm);
 }
 
 #[test]
