@@ -4,29 +4,33 @@
 //!
 //! If hooks run as units, the command does too, outside of bossd's sandbox, because switching off a
 //! power socket may need rights that bossd does not have. It is started with systemd-run(1), not
-//! with the hooks' runner, which handles one call at a time and cannot wait for minutes.
+//! with the hooks' runner, which handles one call at a time and cannot wait for minutes. Like a hook it
+//! waits at a [`gate`], because a busy systemd may start it when the peer is back.
 #![deny(clippy::disallowed_methods)]
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
+use std::io;
 use std::path::Path;
 use std::process::Stdio;
 use std::rc::Rc;
 
 use election::Span;
-use nix::sys::signal::{Signal, killpg};
+use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::Pid;
-use tokio::process::Command;
+use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::process::{Child, Command};
 use tracing::{info, warn};
 
 use super::results::Results;
-use super::runner::by_command;
-use super::runner::tree::Spared;
+use super::runner::tree::{Spared, Watched};
+use super::runner::{by_command, gate};
 use crate::clock;
 use crate::config::{Config, FenceConfig};
 use crate::hooks::plan::PATH;
 use crate::hooks::trust;
 use crate::ipc::FenceOrder;
+use crate::own_program::own_path;
 
 /// The result of a run. `Ok` means that the peer is certainly off.
 #[derive(Debug)]
@@ -102,8 +106,16 @@ async fn carry_out(
     };
     let pid = child.id().unwrap_or_default();
     let left = limit.left_until_either(clock::now());
+    let mut in_unit = None;
+    let ended = async {
+        if unit {
+            // After an error, systemd-run says why, and fails.
+            let _ = attend_unit(&mut child, program, &mut in_unit).await;
+        }
+        child.wait().await
+    };
     tokio::select! {
-        status = child.wait() => match status {
+        status = ended => match status {
             Ok(status) if status.success() => Ok(()),
             Ok(status) => Err(format!("{program} ended with {status}")),
             Err(error) => Err(format!("{program}: {error}")),
@@ -116,12 +128,40 @@ async fn carry_out(
             if pid > 0 {
                 let _ = killpg(Pid::from_raw(pid.cast_signed()), Signal::SIGKILL);
             }
+            if let Some(process) = in_unit
+                && process.may_live().await
+            {
+                // The rest of its unit ends with it. The time limit of the unit has begun later.
+                let _ = kill(Pid::from_raw(process.pid()), Signal::SIGKILL);
+            }
             let _ = child.start_kill();
             let _ = child.wait().await;
             Err(format!("{program} did not end within {timeout}"))
         }
     }
 }
+
+/// Opens the gate when the unit is there, notes its `process`, and logs its output. If this is dropped
+/// before, the gate stays closed.
+async fn attend_unit(
+    child: &mut Child,
+    program: &str,
+    process: &mut Option<Watched>,
+) -> io::Result<()> {
+    let pipes = child.stdin.take().zip(child.stdout.take());
+    let (mut stdin, mut stdout) = pipes.ok_or(io::ErrorKind::BrokenPipe)?;
+    *process = Watched::find(gate::greeting(&mut stdout).await?).await;
+    stdin.write_all(gate::GO).await?;
+    drop(stdin);
+    let mut lines = BufReader::new((&mut stdout).take(MOST_LOGGED)).split(b'\n');
+    while let Some(line) = lines.next_segment().await? {
+        info!("{program}: {}", String::from_utf8_lossy(&line));
+    }
+    tokio::io::copy(&mut stdout, &mut tokio::io::sink()).await.map(drop)
+}
+
+/// How many bytes of the output of a unit are logged.
+const MOST_LOGGED: u64 = 16 * 1024;
 
 /// `unit` is the time limit if the command runs in a unit; `None` without one.
 fn command(
@@ -144,7 +184,7 @@ fn command(
     let mut command = match unit {
         None => {
             let mut command = Command::new(program);
-            command.args(arguments);
+            command.args(arguments).stdin(Stdio::null());
             command
         }
         Some(most) => {
@@ -153,19 +193,15 @@ fn command(
             command.args(by_command::ends_whole(most));
             let variables = environment.iter();
             command.args(variables.map(|(name, value)| format!("--setenv={name}={value}")));
-            command.arg("--").arg(program);
+            command.stdin(Stdio::piped()).stdout(Stdio::piped());
+            command.arg("--").arg(own_path()).arg(gate::OPTION);
             // Escapes `$`, because systemd would expand variables.
-            command.args(arguments.iter().map(|argument| argument.replace('$', "$$")));
+            let words = std::iter::once(program).chain(arguments.iter().map(String::as_str));
+            command.args(words.map(|word| word.replace('$', "$$")));
             command
         }
     };
-    command
-        .env_clear()
-        .envs(environment)
-        .current_dir("/")
-        .process_group(0)
-        .kill_on_drop(true)
-        .stdin(Stdio::null());
+    command.env_clear().envs(environment).current_dir("/").process_group(0).kill_on_drop(true);
     command
 }
 
@@ -231,10 +267,10 @@ mod tests {
         let words = |unit| {
             let command = command(unit, "/sbin/fence", &arguments, &order, "web", "alpha");
             let words = command.as_std().get_args().map(|word| word.to_string_lossy().into_owned());
-            words.skip_while(|word| unit.is_some() && word != "--").collect::<Vec<_>>()
+            words.skip_while(|word| unit.is_some() && word != "--gate").collect::<Vec<_>>()
         };
         assert_eq!(words(None), arguments);
-        let escaped = ["--", "/sbin/fence", "pa$$word", "$${HOME}", "$$$$"];
+        let escaped = ["--gate", "/sbin/fence", "pa$$word", "$${HOME}", "$$$$"];
         assert_eq!(words(Some(SOON)), escaped);
     }
 }

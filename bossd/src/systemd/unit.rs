@@ -12,9 +12,9 @@ use zbus::message::Type;
 use zbus::zvariant::{Fd, ObjectPath, OwnedValue, Value};
 use zbus::{Connection, MatchRule, MessageStream};
 
-const MANAGER: &str = "org.freedesktop.systemd1.Manager";
+pub(crate) const MANAGER: &str = "org.freedesktop.systemd1.Manager";
 const SYSTEMD: &str = "org.freedesktop.systemd1";
-const AT: &str = "/org/freedesktop/systemd1";
+pub(crate) const AT: &str = "/org/freedesktop/systemd1";
 
 /// A service for one run of a program.
 #[derive(Debug)]
@@ -72,6 +72,7 @@ pub async fn subscribe(bus: &Connection) -> zbus::Result<()> {
 #[derive(Debug)]
 pub struct UnitWatch {
     stream: MessageStream,
+    is_connected: bool,
     known: UnitState,
 }
 
@@ -84,6 +85,7 @@ struct UnitState {
     /// Whether the unit has been in a state other than inactive.
     begun: bool,
     over: bool,
+    has_failed: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -107,7 +109,7 @@ impl UnitWatch {
             .path(object_path(unit))?
             .build();
         let stream = MessageStream::for_match_rule(rule, bus, None).await?;
-        Ok(Self { stream, known: UnitState::default() })
+        Ok(Self { stream, is_connected: true, known: UnitState::default() })
     }
 
     /// How the main process ended, as far as systemd has reported. Other processes of the unit may
@@ -116,17 +118,21 @@ impl UnitWatch {
         self.known.end()
     }
 
-    /// Returns whether no process of the unit is left.
-    pub fn is_over(&self) -> bool {
-        self.known.over
+    /// Returns whether no process of the unit is left. A unit also fails when systemd gives up on a
+    /// process that survives SIGKILL.
+    pub fn is_empty(&self) -> bool {
+        self.known.over && !self.known.has_failed
     }
 
     /// Waits until the unit has ended. Returns `false` if the connection closes first. Safe to
     /// cancel.
     pub async fn over(&mut self) -> bool {
-        while !self.known.over {
+        while !self.known.over && self.is_connected {
             let next = std::future::poll_fn(|cx| Pin::new(&mut self.stream).poll_next(cx)).await;
-            let Some(Ok(message)) = next else { return false };
+            let Some(Ok(message)) = next else {
+                self.is_connected = false;
+                break;
+            };
             // The bus guarantees that broadcasts come from systemd, but any process can send a
             // message to this one.
             if message.header().destination().is_some() {
@@ -139,7 +145,12 @@ impl UnitWatch {
                 self.known.learn(&values);
             }
         }
-        true
+        self.known.over
+    }
+
+    /// Returns `false` if [`over`](Self::over) has found the connection closed.
+    pub fn is_connected(&self) -> bool {
+        self.is_connected
     }
 }
 
@@ -156,7 +167,7 @@ impl UnitState {
         match state {
             // A unit that was just created is inactive too.
             Some("inactive") => self.over |= self.begun || self.code != 0,
-            Some("failed") => self.over = true,
+            Some("failed") => (self.over, self.has_failed) = (true, true),
             Some(_) => self.begun = true,
             None => {}
         }

@@ -11,13 +11,13 @@ use crate::sweep::{PREFIX, is_left};
 
 /// A mounted file system in memory. Dropping it unmounts it.
 #[derive(Debug)]
-pub(crate) struct Disk {
+pub struct Disk {
     at: PathBuf,
 }
 
 impl Disk {
     /// Mounts a disk of this size in bytes over an empty directory.
-    pub(crate) fn mount(at: &Path, size: u64) -> Result<Self, String> {
+    pub fn mount(at: &Path, size: u64) -> Result<Self, String> {
         sweep();
         match mount_file(&name(), at, size) {
             Ok(()) => Ok(Self { at: at.to_owned() }),
@@ -81,12 +81,12 @@ fn mount_file(name: &str, at: &Path, size: u64) -> Result<(), String> {
 }
 
 /// Blocks all writes to the disk in this directory.
-pub(crate) fn hang(at: &Path) -> Result<(), String> {
+pub fn hang(at: &Path) -> Result<(), String> {
     run("fsfreeze", &["--freeze", &at.display().to_string()]).map(drop)
 }
 
 /// Lets the disk answer again. Does nothing if it was not blocked.
-pub(crate) fn answer(at: &Path) {
+pub fn answer(at: &Path) {
     drop(run("fsfreeze", &["--unfreeze", &at.display().to_string()]));
 }
 

@@ -12,7 +12,7 @@ mod bounds;
 mod client;
 mod clock_step;
 pub mod command;
-mod disk;
+pub mod disk;
 mod firewall;
 mod frames;
 pub mod hooks;

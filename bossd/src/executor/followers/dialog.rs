@@ -16,7 +16,7 @@ pub(super) struct Dialog {
     patience: Duration,
     /// The orders that were not answered yet.
     orders: Vec<StopOrder>,
-    /// The words of the orders that have failed. systemd may not have got them.
+    /// The units of the orders that have failed. systemd may not have got them.
     failed_orders: Vec<Vec<String>>,
     /// An order has succeeded.
     has_taken: bool,
@@ -38,7 +38,7 @@ pub(super) struct Dialog {
 
 #[derive(Debug)]
 struct StopOrder {
-    words: Vec<String>,
+    units: Vec<String>,
     result: Receiver<Result<(), String>>,
 }
 
@@ -69,11 +69,12 @@ impl Dialog {
     }
 
     /// Orders systemd to stop units, on a thread.
-    pub(super) fn stop(&mut self, words: Vec<String>) {
-        let (systemd, given) = (self.systemd.clone(), words.clone());
-        let result =
-            on_thread(move || systemd.stop(&given.iter().map(String::as_str).collect::<Vec<_>>()));
-        self.orders.push(StopOrder { words, result });
+    pub(super) fn stop(&mut self, units: Vec<String>) {
+        let (systemd, given) = (self.systemd.clone(), units.clone());
+        let result = on_thread(move || {
+            systemd.stop_first(&given.iter().map(String::as_str).collect::<Vec<_>>())
+        });
+        self.orders.push(StopOrder { units, result });
         self.ordered = Instant::now();
     }
 
@@ -136,14 +137,14 @@ impl Dialog {
                 Some(Ok(())) => self.has_taken = true,
                 Some(Err(why)) => {
                     self.failed(why);
-                    self.failed_orders.push(order.words);
+                    self.failed_orders.push(order.units);
                 }
             }
         }
         if self.is_silent() && self.ordered.elapsed() >= BETWEEN_TRIES {
-            for words in std::mem::take(&mut self.failed_orders) {
+            for units in std::mem::take(&mut self.failed_orders) {
                 self.has_repeated = true;
-                self.stop(words);
+                self.stop(units);
             }
         }
     }
@@ -233,7 +234,7 @@ mod tests {
         // Its thread has not started systemctl yet. If this process ended now, the order would be
         // lost.
         let (_thread, result) = mpsc::channel();
-        dialog.orders.push(StopOrder { words: Vec::new(), result });
+        dialog.orders.push(StopOrder { units: Vec::new(), result });
         assert!(!dialog.is_settled() && !dialog.has_orders());
         dialog.orders.clear();
         assert!(dialog.is_settled());

@@ -7,6 +7,7 @@
 //! [`reign`] finds units that do not run on the boss.
 
 mod dialog;
+mod early_order;
 pub mod follow;
 mod links;
 mod look;

@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, mpsc};
 use std::time::{Duration, Instant};
 
+use super::early_order;
 use super::units::{ASKED, Followers, UnitProperties, has_ended};
 use crate::executor::runner::tree::Spared;
 
@@ -15,6 +16,8 @@ use crate::executor::runner::tree::Spared;
 #[derive(Debug, Clone)]
 pub(crate) struct Systemctl {
     program: String,
+    /// The socket of the systemd that the program talks to, for an [`early_order`].
+    socket: Option<&'static str>,
     /// Protects the processes from the executor, which kills and reaps children that it does not
     /// know.
     spared: Spared,
@@ -33,12 +36,18 @@ pub(crate) type Properties = BTreeMap<String, String>;
 
 impl Systemctl {
     pub(crate) fn new(spared: Spared) -> Self {
-        Self::at("systemctl", spared)
+        Self { socket: early_order::socket(), ..Self::at("systemctl", spared) }
     }
 
     /// Uses another program with the same interface.
     pub(crate) fn at(program: &str, spared: Spared) -> Self {
-        Self { program: program.to_owned(), spared, until: None, left: Arc::default() }
+        Self {
+            program: program.to_owned(),
+            socket: None,
+            spared,
+            until: None,
+            left: Arc::default(),
+        }
     }
 
     /// Returns the same, with a time limit for all answers.
@@ -48,14 +57,29 @@ impl Systemctl {
 
     /// Gives an order. Returns its error message if it fails.
     pub(crate) fn order(&self, words: &[&str]) -> Result<(), String> {
-        answered(&words.join(" "), &self.run(words, None)?).map(drop)
+        answered(&words.join(" "), &self.run(words)?).map(drop)
     }
 
     /// Orders systemd to stop units. If that takes too long, the systemctl process continues to
     /// wait for systemd, even after this process has ended.
     pub(crate) fn stop(&self, words: &[&str]) -> Result<(), String> {
+        self.stop_with(words, Stdio::null())
+    }
+
+    /// The same for an urgent demote. The units are not awaited, and systemd has the order before it
+    /// starts anything.
+    pub(super) fn stop_first(&self, units: &[&str]) -> Result<(), String> {
+        let early = self.socket.and_then(|socket| early_order::send(socket, units).ok());
+        // The call prints nothing, and keeps the connection open for as long as systemd is busy.
+        let output = early.map_or_else(Stdio::null, Stdio::from);
+        self.stop_with(&[&["--no-block"], units].concat(), output)
+    }
+
+    fn stop_with(&self, words: &[&str], output: Stdio) -> Result<(), String> {
         let words = [&["stop"], words].concat();
-        answered(&words.join(" "), &self.run(&words, Some(&self.left))?).map(drop)
+        let mut call = self.call(&words);
+        call.stdout(output);
+        answered(&words.join(" "), &self.wait(call, "systemctl stop", Some(&self.left))?).map(drop)
     }
 
     /// Returns how many stop orders still wait for systemd.
@@ -73,7 +97,7 @@ impl Systemctl {
         let mut asking = Asking::of(followers, further);
         while let Some(words) = asking.words() {
             let words: Vec<_> = words.iter().map(String::as_str).collect();
-            asking.hear(&answered("show", &self.run(&words, None)?)?)?;
+            asking.hear(&answered("show", &self.run(&words)?)?)?;
         }
         Ok(asking.properties)
     }
@@ -112,7 +136,7 @@ impl Systemctl {
         let wanted = format!("--property={}", wanted.join(","));
         let words = ["show", &wanted, "--"].into_iter().chain(units.iter().map(String::as_str));
         let words: Vec<_> = words.collect();
-        answer(units, &answered("show", &self.run(&words, None)?)?)
+        answer(units, &answered("show", &self.run(&words)?)?)
     }
 
     /// Returns the last journal line of a unit's processes since this second of the wall clock, or
@@ -139,11 +163,13 @@ impl Systemctl {
         String::new()
     }
 
-    fn run(&self, words: &[&str], count: Option<&Arc<AtomicUsize>>) -> Result<Output, String> {
+    fn run(&self, words: &[&str]) -> Result<Output, String> {
+        self.wait(self.call(words), &format!("systemctl {}", words.first().unwrap_or(&"")), None)
+    }
+
+    fn call(&self, words: &[&str]) -> Command {
         // The clean-up may have been started from a terminal.
-        let calm = [&["--no-ask-password", "--no-pager"], words].concat();
-        let what = format!("systemctl {}", words.first().unwrap_or(&""));
-        self.wait(call(&self.program, &calm), &what, count)
+        call(&self.program, &[&["--no-ask-password", "--no-pager"], words].concat())
     }
 
     /// `count` includes the call from the start of its process until systemd has answered.
@@ -159,7 +185,7 @@ impl Systemctl {
         let mut errors = None;
         if count.is_some() {
             let (reader, writer) = io::pipe().map_err(error)?;
-            call.stdin(reader.try_clone().map_err(error)?).stdout(Stdio::null()).stderr(writer);
+            call.stdin(reader.try_clone().map_err(error)?).stderr(writer);
             errors = Some(reader);
         }
         let starting = self.spared.starting();

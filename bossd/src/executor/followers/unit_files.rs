@@ -55,8 +55,11 @@ impl UnitFiles {
         while let Some(unit) = followers.unasked().into_iter().next() {
             followers.learn(&unit, &self.properties(&unit, instance));
         }
-        let mut lasting = followers.units();
+        let instances = self.started_instances(&followers.units());
+        let mut lasting = [followers.units(), instances].concat();
         lasting.retain(|unit| self.lasts(unit) && self.is_started(unit));
+        // Other instances are found by their processes.
+        followers.add(lasting.iter());
         followers.add_lasting(lasting);
         let mut found = followers.to_remember();
         found.retain(|unit| split(unit).2 != "swap" || self.is_started(unit));
@@ -129,6 +132,18 @@ impl UnitFiles {
     /// Returns whether a unit has run a command, and has not ended since.
     fn is_started(&self, unit: &str) -> bool {
         self.root.join(format!("run/systemd/units/invocation:{unit}")).is_symlink()
+    }
+
+    /// Returns the started instances of the templates among these units.
+    fn started_instances(&self, units: &[String]) -> Vec<String> {
+        let is_instance = |unit: &&str| {
+            let (name, _, kind) = split(unit);
+            unit.contains('@') && units.contains(&format!("{name}@.{kind}"))
+        };
+        let links = entries(&self.root.join("run/systemd/units"));
+        let names = links.iter().filter_map(|link| link.file_name()?.to_str());
+        let started = names.filter_map(|name| name.strip_prefix("invocation:"));
+        started.filter(is_instance).map(str::to_owned).collect()
     }
 
     fn is_on(&self, unit: &str, key: &str) -> bool {

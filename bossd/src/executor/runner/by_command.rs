@@ -108,6 +108,8 @@ fn arguments(unit: &Transient, pipes: &[PathBuf; 3]) -> Vec<String> {
         list.push(format!("--property={stream}=file:{}", pipe.display()));
     }
     list.push("--property=IgnoreSIGPIPE=no".to_owned());
+    // Otherwise a unit that has succeeded could not be told from a failed one that was reset.
+    list.push("--property=RemainAfterExit=yes".to_owned());
     list.extend(ends_whole(Span::from_nanos(unit.most_us.saturating_mul(1_000))));
     let (program, own) = &unit.command;
     list.extend(["--".to_owned(), program.clone()]);
@@ -133,7 +135,7 @@ pub(crate) fn ends_whole(most: Span) -> Vec<String> {
     properties.map(|property| format!("--property={property}")).to_vec()
 }
 
-/// Returns how the unit ended after its process has gone. A failed unit stays listed until systemd
+/// Returns how the unit ended after its process has gone. The unit stays listed until systemd
 /// is told to [`forget`](super::forget) it.
 pub(super) async fn end(unit: &str, spared: &Spared, patience: Span) -> UnitExit {
     let asked = async {
@@ -154,18 +156,17 @@ pub(super) async fn end(unit: &str, spared: &Spared, patience: Span) -> UnitExit
     }
 }
 
-/// Parses the output of `systemctl show`. Returns `None` while the unit is active. systemd forgets
-/// a unit at once if it has succeeded.
+/// Parses the output of `systemctl show`. Returns `None` while systemd has no result yet.
 fn parse_end(output: &str) -> Option<UnitExit> {
     let value = |name: &str| {
         output.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix('=').map(str::trim))
     };
     if value("LoadState") == Some("not-found") {
-        return Some(UnitExit::Exited(0));
+        return Some(UnitExit::Unknown);
     }
     let (code, status) = (value("ExecMainCode")?, value("ExecMainStatus")?.parse().ok()?);
     match (value("ActiveState")?, code) {
-        ("inactive" | "failed", "1") => Some(UnitExit::Exited(status)),
+        ("active" | "inactive" | "failed", "1") => Some(UnitExit::Exited(status)),
         ("inactive" | "failed", "2" | "3") => Some(UnitExit::Signalled(status)),
         ("failed", _) => Some(UnitExit::Unknown),
         _ => None,
@@ -207,14 +208,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_unit_that_is_gone_has_succeeded_and_an_active_one_has_no_result() {
+    fn a_unit_that_is_gone_has_not_succeeded_and_a_running_one_has_no_result() {
         let said = |load: &str, active: &str, code: i32, status: i32| {
             parse_end(&format!(
                 "LoadState={load}\nActiveState={active}\nExecMainCode={code}\n\
                  ExecMainStatus={status}\n"
             ))
         };
-        assert_eq!(said("not-found", "inactive", 0, 0), Some(UnitExit::Exited(0)));
+        assert_eq!(said("not-found", "inactive", 0, 0), Some(UnitExit::Unknown));
+        assert_eq!(said("loaded", "active", 1, 0), Some(UnitExit::Exited(0)));
         assert_eq!(said("loaded", "failed", 1, 3), Some(UnitExit::Exited(3)));
         assert_eq!(said("loaded", "failed", 2, 9), Some(UnitExit::Signalled(9)));
         assert_eq!(said("loaded", "failed", 0, 0), Some(UnitExit::Unknown));

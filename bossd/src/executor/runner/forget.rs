@@ -1,8 +1,7 @@
-//! Has systemd forget units of failed hooks, which it lists until it is told so. Units that were
-//! started on the bus are forgotten automatically. Units of systemd-run must stay until their exit
-//! status was queried, but nothing queries that of a hook that was cut off, that came to its gate
-//! too late, or whose executor died. Those are forgotten here, in the background. What remains when
-//! bossd ends is found by the next one.
+//! Has systemd forget the units of hooks that have ended. Units that were started on the bus are
+//! forgotten automatically. Units of systemd-run stay, so that their exit status can be queried: as
+//! active after a success, otherwise as failed. Those are forgotten here, in the background. What
+//! remains when bossd ends is found by the next one.
 
 use election::Span;
 use tracing::debug;
@@ -27,38 +26,43 @@ const AFTER_START: Span = Span::from_secs(2);
 /// Forgets one unit, in a separate task.
 pub(super) fn later(unit: String, spared: Spared) {
     tokio::task::spawn_local(async move {
-        let forget = ["reset-failed".to_owned(), unit];
+        let units = [unit];
         for look in LOOKS {
             let _ = clock::pause(look).await;
-            // An error means that there is no such unit, which is fine.
-            let _ = run("systemctl", &forget, &spared).await;
+            forget(&units, &spared).await;
         }
     });
 }
 
-/// Forgets the failed units of earlier processes of this instance, in a separate task.
+async fn forget(units: &[String], spared: &Spared) {
+    for order in ["stop", "reset-failed"] {
+        // An error means that there is no such unit, which is fine.
+        let _ = run("systemctl", &[&[order.to_owned()], units].concat(), spared).await;
+    }
+}
+
+/// Forgets the units of earlier processes of this instance, in a separate task.
 pub(super) fn earlier(names: UnitNames, spared: Spared) {
     tokio::task::spawn_local(async move {
         let _ = clock::pause(AFTER_START).await;
-        let list = ["list-units", "--all", "--plain", "--no-legend", "--state=failed"];
+        let list = ["list-units", "--all", "--plain", "--no-legend", "--state=failed,exited"];
         let list: Vec<_> =
             list.into_iter().chain([UnitNames::PATTERN]).map(str::to_owned).collect();
         match run("systemctl", &list, &spared).await {
             Ok(listed) => {
-                let left = failed(&listed, &names);
+                let left = of_earlier(&listed, &names);
                 if !left.is_empty() {
-                    debug!("forgetting failed hook units of earlier runs: {}", left.join(" "));
-                    let forget = std::iter::once("reset-failed".to_owned()).chain(left);
-                    let _ = run("systemctl", &forget.collect::<Vec<_>>(), &spared).await;
+                    debug!("forgetting hook units of earlier runs: {}", left.join(" "));
+                    forget(&left, &spared).await;
                 }
             }
-            Err(why) => debug!("failed hook units of earlier runs stay listed: {why}"),
+            Err(why) => debug!("hook units of earlier runs stay listed: {why}"),
         }
     });
 }
 
 /// Parses the list of systemctl.
-fn failed(listed: &str, names: &UnitNames) -> Vec<String> {
+fn of_earlier(listed: &str, names: &UnitNames) -> Vec<String> {
     let units = listed.lines().filter_map(|line| line.split_whitespace().next());
     units.filter(|unit| names.is_of_earlier(unit)).map(str::to_owned).collect()
 }
@@ -71,7 +75,7 @@ mod tests {
     use crate::hooks::plan::tests::call_of;
 
     #[test]
-    fn only_failed_units_of_earlier_processes_are_forgotten() {
+    fn only_units_of_earlier_processes_are_forgotten() {
         let usual = Path::new("/run/boss");
         let earlier = UnitNames::from(usual, 5_000).next(&call_of("10-a"));
         let others = UnitNames::from(Path::new("/run/boss@web"), 5_000).next(&call_of("10-a"));
@@ -79,7 +83,7 @@ mod tests {
         let own = names.next(&call_of("10-a"));
         let line = |unit: &str| format!("{unit} loaded failed failed boss hook 10-a promote\n");
         let listed: String = [&earlier, &others, &own].map(|unit| line(unit)).concat();
-        assert_eq!(failed(&listed, &names), [earlier]);
-        assert_eq!(failed("", &names), Vec::<String>::new());
+        assert_eq!(of_earlier(&listed, &names), [earlier]);
+        assert_eq!(of_earlier("", &names), Vec::<String>::new());
     }
 }

@@ -39,7 +39,7 @@ pub const OPTION: &str = "--gate";
 /// The same for a saved copy: the hook's own path comes first, then that of the copy.
 pub(super) const OF_COPY: &str = "--gate-of-copy";
 /// The byte that opens the gate.
-pub(super) const GO: &[u8] = b"!";
+pub(in crate::executor) const GO: &[u8] = b"!";
 /// The exit status of a gate that was not opened.
 pub const CLOSED: u8 = 125;
 /// The exit status if the hook cannot be started, as in shells.
@@ -209,7 +209,9 @@ pub(super) fn encode(call: &Call, program: &HookProgram) -> io::Result<Vec<u8>> 
 }
 
 /// For the executor: waits for the greeting and returns the process id.
-pub(super) async fn greeting(output: &mut (impl AsyncRead + Unpin)) -> io::Result<i32> {
+pub(in crate::executor) async fn greeting(
+    output: &mut (impl AsyncRead + Unpin),
+) -> io::Result<i32> {
     let mut line = Vec::new();
     // The gate writes nothing more until it is opened, so this reads no output of the hook.
     while line.last() != Some(&b'\n') && line.len() < LONGEST_GREETING {

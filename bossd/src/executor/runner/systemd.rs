@@ -34,6 +34,7 @@ use crate::clock;
 use crate::executor::transition::outcome::{Cut, HookOutcome};
 use crate::hooks::plan::{Call, HookEvent};
 use crate::journal;
+use crate::own_program::own_path;
 use crate::systemd::bus::Bus;
 use crate::systemd::unit::UnitExit;
 use start_unit::{AtGate, EndSource};
@@ -58,7 +59,8 @@ enum UnitAttempt {
     Over(HookOutcome, Vec<i32>),
     /// The hook did not start.
     NotBegun(String),
-    /// The hook ran, but its exit status is unknown. Only these processes of it are left.
+    /// The hook ran, but its exit status is unknown. Only these processes of it are left. It was not
+    /// cut off, so there is time for another call.
     Lost(String, Vec<i32>),
 }
 
@@ -75,15 +77,14 @@ impl Systemd {
     /// run without a unit.
     pub fn new(run_directory: &Path, spared: Spared, groups: HookGroups) -> io::Result<Self> {
         // After an upgrade the path is still valid, and the new program has a compatible gate.
-        let program = std::env::current_exe()?.to_string_lossy().into_owned();
-        let program = program.trim_end_matches(" (deleted)").to_owned();
+        let program = own_path().to_string_lossy().into_owned();
         let (names, direct) = (UnitNames::new(run_directory), Direct::new(spared.clone())?);
         let direct = direct.in_groups(groups).ending_background();
         let (bus, run_directory) = (Bus::of_units(), run_directory.to_owned());
         Ok(Self { bus, names, run_directory, spared, program, direct })
     }
 
-    /// Has systemd forget the failed units of earlier processes, in a separate task.
+    /// Has systemd forget the units of earlier processes, in a separate task.
     pub fn forget_earlier(&self) {
         forget::earlier(self.names.clone(), self.spared.clone());
     }
@@ -135,8 +136,7 @@ impl Systemd {
             }
             Err(result) => result,
         };
-        // systemd forgets a successful unit by itself. A unit that was given up may still start,
-        // and then waits at a gate that is never opened.
+        // A unit that was given up may still start, and then waits at a gate that is never opened.
         if units.asked_by_command.get() {
             forget::later(units.by_command, self.spared.clone());
         }
@@ -255,14 +255,12 @@ impl Systemd {
             EndSource::Command => by_command,
         };
         // If the hook ended in time, only the report of systemd is missing.
+        let has_no_time = cut.is_some();
         let cut = match cut {
             Some(Cut::Timeout) if !process.may_live().await => None,
             cut => cut,
         };
-        let nothing_is_left = match &end_source {
-            EndSource::Bus(watch) => watch.is_over(),
-            EndSource::Command => cut.is_none() && end != UnitExit::Unknown,
-        };
+        let nothing_is_left = matches!(&end_source, EndSource::Bus(watch) if watch.is_empty());
         let left = if nothing_is_left {
             Vec::new()
         } else {
@@ -282,7 +280,12 @@ impl Systemd {
                 if let EndSource::Bus(_) = end_source {
                     self.bus.failed();
                 }
-                UnitAttempt::Lost("systemd has not reported how it ended".to_owned(), left)
+                let why = "systemd has not reported how it ended".to_owned();
+                if has_no_time {
+                    UnitAttempt::Over(HookOutcome::Unseen(why), left)
+                } else {
+                    UnitAttempt::Lost(why, left)
+                }
             }
         }
     }
@@ -310,8 +313,8 @@ fn named<'u>(
     started.map(|at_gate| (unit, at_gate)).map_err(|why| format!("{refused}; {why}"))
 }
 
-/// Waits until systemd reports the end of the unit, until the process has been gone for `grace`
-/// without a report, or until no report can come.
+/// Waits until systemd reports the end of the unit, or until the process has been gone for `grace`
+/// without a report. If no report can come, it waits only for the process.
 async fn ended(end_source: &mut EndSource, process: &Watched, grace: Span) {
     let mut gone = None;
     loop {
@@ -330,7 +333,7 @@ async fn ended(end_source: &mut EndSource, process: &Watched, grace: Span) {
         }
         let now = clock::now();
         let since = *gone.get_or_insert(now);
-        if matches!(end_source, EndSource::Command) || since.elapsed(now) >= grace {
+        if !end_source.can_report() || since.elapsed(now) >= grace {
             return;
         }
     }

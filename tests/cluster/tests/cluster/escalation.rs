@@ -48,7 +48,9 @@ fn start(target: &str, seconds: u32) -> (Bed, Acting, TempDir) {
     fs::set_permissions(&program, Permissions::from_mode(0o755)).expect("ours");
     fs::write(at.path().join("target"), target).expect("ours");
     let held: Vec<_> = (0..3).map(|_| reserve(UdpSocket::bind).expect("a port")).collect();
-    let path = format!("PATH={}:$PATH exec \"$0\" \"$@\"", at.path().display());
+    // A real systemd of this host must get no order.
+    let path =
+        format!("SYSTEMCTL_FORCE_BUS=1 PATH={}:$PATH exec \"$0\" \"$@\"", at.path().display());
     let launcher: Vec<_> = ["/bin/sh", "-c", &path].map(OsString::from).to_vec();
     let place = |socket: &UdpSocket| Place {
         address: socket.local_addr().expect("bound"),

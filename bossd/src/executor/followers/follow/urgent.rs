@@ -8,13 +8,15 @@
 //! 2. Then all processes are killed, again and again, because systemd may restart a service
 //!    (`Restart=`). The stop commands of a service without other processes are spared. The caller
 //!    says when the kills begin. If systemd is busy, they get at least half of the time.
-//! 3. If systemd is busy, mounts are unmounted here as soon as no process is left.
+//! 3. If systemd is busy, mounts are unmounted here as soon as no process is left. They stay if only
+//!    systemd can end a unit, because its stop command may need them.
 //!
 //! A hook may have started a unit that is not recorded yet. If systemd is busy, such units are found
 //! by their files, and end like the others.
 //!
 //! The demote has succeeded if no process is left and systemd reports the units inactive. A busy
-//! systemd reports nothing, but it has the order, and handles it before it starts anything.
+//! systemd reports nothing, but it has the order, and handles it before it starts anything
+//! (`early_order`).
 
 use std::collections::BTreeSet;
 use std::sync::mpsc::Receiver;
@@ -229,8 +231,7 @@ impl<'s> UrgentStop<'s> {
             let running: Vec<_> = units.filter(has_processes).cloned().collect();
             self.systemd.kill(&running);
         }
-        let words = ["--no-block".to_owned(), self.stop.target.to_owned()];
-        self.systemd.stop(words.into_iter().chain(units).collect());
+        self.systemd.stop([self.stop.target.to_owned()].into_iter().chain(units).collect());
     }
 
     /// Returns whether the units have ended, if none of their processes runs.

@@ -90,6 +90,18 @@ fn a_unit_needs_systemd_only_if_it_was_started() {
 }
 
 #[test]
+fn an_instance_that_only_its_stop_command_ends_is_found_by_its_template() {
+    let lasts = "[Service]\nRemainAfterExit=yes\nExecStop=/usr/bin/wg-quick down %i\n";
+    let root = host(&[("wg@.service", &format!("{PART}{lasts}")), ("other@.service", lasts)]);
+    let invocations = root.path().join("run/systemd/units");
+    fs::create_dir_all(&invocations).expect("writable");
+    for unit in ["wg@a.service", "other@a.service"] {
+        symlink("4f1e", invocations.join(format!("invocation:{unit}"))).expect("writable");
+    }
+    assert_eq!(found(&root, "boss.target"), ["wg@.service", "wg@a.service", "wg@a.service.lasts"]);
+}
+
+#[test]
 fn a_file_counts_in_any_encoding_and_one_that_is_unreadable_fails_the_search() {
     let root = host(&[("a.service", "\u{feff}[Unit]\r\nPartOf=boss.target\r\n")]);
     let file = root.path().join("etc/systemd/system/b.service");

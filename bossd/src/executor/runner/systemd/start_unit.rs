@@ -111,14 +111,19 @@ fn pipes() -> io::Result<(pipe::Sender, pipe::Receiver, pipe::Receiver, [OwnedFd
 }
 
 impl EndSource {
-    /// Waits until systemd reports the end, or until no report can come.
+    /// Waits until systemd reports the end. That may be never.
     pub(super) async fn over(&mut self) {
-        match self {
-            Self::Bus(watch) => {
-                watch.over().await;
-            }
-            Self::Command => std::future::pending().await,
+        if let Self::Bus(watch) = self
+            && watch.over().await
+        {
+            return;
         }
+        std::future::pending::<()>().await;
+    }
+
+    /// Returns whether systemd can report the end by itself.
+    pub(super) fn can_report(&self) -> bool {
+        matches!(self, Self::Bus(watch) if watch.is_connected())
     }
 }
 

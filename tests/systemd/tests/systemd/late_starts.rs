@@ -1,0 +1,62 @@
+//! What systemd has been too busy to start must not start after the demote. The next boss acts by then.
+
+use harness::until;
+use systemd::{Machine, Site, Tree, debian_13};
+
+use crate::broken_followers::call;
+use crate::busy_systemd::{HOST, keep_busy};
+use crate::possible;
+
+/// A job, and two kinds of units that can start it.
+const JOB: &str = "cd /etc/systemd/system
+printf '[Service]\\nExecStart=sleep 86416\\n' >job.service
+follows='[Unit]\\nPartOf=boss.target\\n[Install]\\nWantedBy=boss.target\\n'
+printf \"$follows[Path]\\nPathExists=/run/work\\n\" >job.path
+printf \"$follows[Socket]\\nListenFIFO=/run/job.fifo\\n\" >job.socket";
+
+#[test]
+fn a_trigger_that_fires_while_systemd_is_busy_starts_nothing_after_an_urgent_demote() {
+    let Some((tree, _)) = possible() else { return };
+    starts_nothing(&tree);
+}
+
+#[test]
+fn the_systemd_of_debian_13_starts_nothing_after_an_urgent_demote_either() {
+    if possible().is_none() {
+        return;
+    }
+    match debian_13() {
+        Ok(tree) => starts_nothing(&tree),
+        Err(why) => println!("SKIPPED the_systemd_of_debian_13_starts_nothing: {why}"),
+    }
+}
+
+fn starts_nothing(tree: &Tree) {
+    let Some((_, packages)) = possible() else { return };
+    let mut site = Site::configured_some(tree, &packages, 1);
+    let machine = site.machine(0);
+    machine.done(HOST);
+    machine.done(JOB);
+    site.alone();
+    let machine = site.machine(0);
+    for (trigger, fire) in [("job.socket", "echo >/run/job.fifo"), ("job.path", ": >/run/work")] {
+        machine.done(&format!("systemctl enable --quiet {trigger}"));
+        let promoted = call(machine, "promote", "BOSS_DEADLINE_MS=10000");
+        assert!(promoted.success, "{}", promoted.text);
+        keep_busy(machine, "2.5");
+        machine.done(fire);
+        let demoted = call(machine, "demote", "BOSS_URGENT=1 BOSS_DEADLINE_MS=2000");
+        assert!(demoted.success, "{trigger}: {}", demoted.text);
+        assert!(machine.path("/run/busy").exists(), "{trigger}: it waited for systemd");
+        until("systemd has time again", || (!machine.path("/run/busy").exists()).then_some(()));
+        let is_stopped = || machine.property(trigger, "ActiveState") == "inactive";
+        until("the trigger has stopped", || is_stopped().then_some(()));
+        assert_eq!(log_of_job(machine), "", "{trigger}");
+        machine.done(&format!("systemctl disable --quiet {trigger}; rm -f /run/work"));
+    }
+}
+
+fn log_of_job(machine: &Machine) -> String {
+    let log = machine.done("journalctl --sync; journalctl --quiet --no-pager --unit=job.service");
+    log.lines().filter(|line| line.contains("Start")).collect()
+}
