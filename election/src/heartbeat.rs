@@ -130,7 +130,9 @@ impl Node {
         let (seq, epoch, phase) = (leader.seq, leader.epoch, self.phase);
         let (version, promise) = (self.durable.state.version, self.hard.state.timing.promise());
         self.extend_own_right(now);
-        for to in self.other_members(|_| true) {
+        // The voters come first, so that hundreds of other replies do not crowd theirs out.
+        let voters = self.other_members(|member| member.kind.votes());
+        for to in voters.into_iter().chain(self.other_members(|member| !member.kind.votes())) {
             let permit = self.permit_role(&to, now);
             let message = Message::Heartbeat { seq, version, promise, phase, epoch, permit };
             self.send_after_term(to, message);

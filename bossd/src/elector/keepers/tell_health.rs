@@ -35,14 +35,15 @@ impl Driver {
     /// last report has connected too early to learn them.
     pub(crate) fn send_last_alarms(&self, member: &str) {
         let Some(health) = &*self.reports.health.borrow() else { return };
-        for (peer, _) in self.node.state().members.iter() {
-            let mut lost = self.background.lost_members(peer.as_str());
-            lost.retain(|lost| lost.member == member && !lost.alarms.is_empty());
-            if !lost.is_empty() {
-                drop(
-                    self.peers.send(peer.as_str(), &Frame::new(kind::HEALTH, health.to_body(lost))),
-                );
-            }
+        let mut lost = self.background.lost_members(self.background.me().as_str());
+        lost.retain(|lost| lost.member == member && !lost.alarms.is_empty());
+        if lost.is_empty() {
+            return;
+        }
+        let frame = Frame::new(kind::HEALTH, health.to_body(lost));
+        let members = self.node.state().members.iter().map(|(name, _)| name.as_str());
+        for peer in members.filter(|peer| *peer != member) {
+            drop(self.peers.send(peer, &frame));
         }
     }
 

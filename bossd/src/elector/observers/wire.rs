@@ -81,10 +81,19 @@ pub enum End {
     Schema(#[from] SchemaError),
     #[error("{0}")]
     Refused(String),
+    #[error("{0}")]
+    NoAddress(String),
     #[error("the other side does not answer")]
     Silent,
     #[error("the authorities of the cluster have changed")]
     Renewed,
+}
+
+impl End {
+    /// Returns whether the attempt has cost the member nothing.
+    pub fn is_unreachable(&self) -> bool {
+        matches!(self, Self::Unreachable(..) | Self::NoAddress(_))
+    }
 }
 
 /// Replaces the errors of TLS by texts for an operator.

@@ -48,7 +48,7 @@ impl Channel {
         // This must come before `close`, which would replace the reason.
         if let Some(end) = self.connection.close_reason() {
             let (to, from) = (self.connection.remote_address(), self.connection.local_ip());
-            return self.shared.setback(&end, &self.peer, to, from).text(&self.peer.name);
+            return self.shared.setback(&end, &self.peer, to, from).await.text(&self.peer.name);
         }
         self.connection.close(SURPLUS, b"no longer needed");
         "ended by this node".to_owned()

@@ -51,7 +51,10 @@ pub(super) async fn dial(
         .map_err(|error| Setback::Failed(format!("cannot dial {name} at {to}: {error}")))?
         .await;
     peer.note_answer(!matches!(dialled, Err(ConnectionError::TimedOut)));
-    let connection = dialled.map_err(|end| shared.setback(&end, peer, to, from))?;
+    let connection = match dialled {
+        Ok(connection) => connection,
+        Err(end) => return Err(shared.setback(&end, peer, to, from).await),
+    };
     let id = random().max(1);
     introduce(shared, peer, &connection, id)
         .await

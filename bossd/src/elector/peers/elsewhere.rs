@@ -2,9 +2,8 @@
 //! in the member list, they are tried in turn with it. The checks of a connection do not depend on
 //! its address.
 
-use std::cell::LazyCell;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tracing::debug;
 
@@ -12,7 +11,6 @@ use super::Peers;
 use super::setback::Setback;
 use super::shared::PeerLayer;
 use super::state::PeerState;
-use super::way::own_addresses;
 
 #[derive(Debug, Default)]
 pub(super) struct Elsewhere(Mutex<OtherAddresses>);
@@ -88,14 +86,14 @@ impl Elsewhere {
 impl PeerLayer {
     /// Returns the address for the next attempt to dial a peer, or `None` for the one in the member
     /// list. An address of this node or of a connected peer is not that of another one.
-    pub(super) fn elsewhere(&self, peer: &PeerState) -> Option<SocketAddr> {
+    pub(super) async fn elsewhere(&self, peer: &PeerState) -> Option<SocketAddr> {
+        let has_found = !peer.elsewhere.lock().found.is_empty();
+        let here = if has_found { self.own_addresses.get().await } else { Arc::default() };
         let roster = self.roster();
         let is_connected = |address: SocketAddr| {
             roster.peers.values().any(|peer| peer.state.is_connected_at(address))
         };
         let port = self.endpoint.local_addr().map_or(0, |own| own.port());
-        // Read at most once, because this runs in the election's thread and a host can have many.
-        let here = LazyCell::new(own_addresses);
         let is_own = |address: SocketAddr| {
             port == address.port() && here.iter().any(|own| own.ip == address.ip())
         };

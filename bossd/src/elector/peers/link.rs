@@ -138,18 +138,7 @@ impl PeerLink {
         }
         if self.current.is_none() && self.dialling.is_none() {
             let (shared, peer) = (Arc::clone(&self.shared), Arc::clone(&self.peer));
-            self.dialling = Some(Box::pin(async move {
-                let mut _turn = None;
-                if !peer.listed().votes {
-                    _turn = shared.observer_dials.acquire().await.ok();
-                    if peer.is_connected() {
-                        return None;
-                    }
-                }
-                let found = shared.elsewhere(&peer);
-                let outcome = attempt(&shared, &peer, found).await;
-                Some(outcome.map_err(|setback| peer.elsewhere.explain(found, setback)))
-            }));
+            self.dialling = Some(Box::pin(async move { attempt_in_turn(&shared, &peer).await }));
         }
     }
 
@@ -328,6 +317,23 @@ impl PeerLink {
     }
 }
 
+/// Makes one attempt to connect. A member without a vote waits for its turn, and may connect meanwhile.
+async fn attempt_in_turn(
+    shared: &PeerLayer,
+    peer: &PeerState,
+) -> Option<Result<CandidateConnection, Setback>> {
+    let turn = if peer.listed().votes { None } else { shared.observer_dials.acquire().await.ok() };
+    if turn.is_some() && peer.is_connected() {
+        return None;
+    }
+    let (begun, found) = (now(), shared.elsewhere(peer).await);
+    let outcome = attempt(shared, peer, found).await;
+    if turn.is_some() && matches!(outcome, Err(Setback::Failed(_))) {
+        wait(FAILED_TURN.minus(begun.elapsed(now()))).await;
+    }
+    Some(outcome.map_err(|setback| peer.elsewhere.explain(found, setback)))
+}
+
 /// Makes one attempt to connect, at the address that was `found` or at the one in the member list.
 async fn attempt(
     shared: &PeerLayer,
@@ -358,5 +364,8 @@ pub(super) const DISTRUSTED: &str =
 /// The pause between two attempts that are only a precaution: from a node that was removed, or
 /// between two observers.
 const RARELY: Span = Span::from_secs(60);
+/// The least time of a turn that fails. A name that does not exist fails at once, and each look-up of it
+/// starts a process.
+const FAILED_TURN: Span = Span::from_secs(1);
 /// A connection that lasted this long counts as a success.
 const STABLE: Span = Span::from_secs(1);

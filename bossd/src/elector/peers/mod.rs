@@ -29,6 +29,7 @@ mod join;
 mod lines;
 mod link;
 mod newcomers;
+mod own_addresses;
 pub mod presence;
 mod roster;
 mod runtime;
@@ -190,6 +191,7 @@ impl Peers {
             joining: OnceLock::new(),
             endpoint,
             socket,
+            own_addresses: own_addresses::OwnAddresses::new(),
             observer_dials: tokio::sync::Semaphore::new(shared::OBSERVER_DIALS),
             tls,
             roster: watch::Sender::new(Arc::new(Roster::default())),

@@ -15,12 +15,13 @@ use super::agreement;
 use super::hello::{self, Hello, Local};
 use super::lines::{Lines, left_out};
 use super::newcomers::Newcomers;
+use super::own_addresses::OwnAddresses;
 use super::roster::{PeerHandle, Roster};
 use super::setback::Setback;
 use super::socket::Socket;
 use super::state::{Direction, PeerState};
 use super::tls::Tls;
-use super::way::{Unreachable, own_addresses};
+use super::way::Unreachable;
 use super::{PeerEvent, PeerSettings};
 use crate::elector::joining::Joining;
 use crate::journal;
@@ -42,6 +43,7 @@ pub(super) struct PeerLayer {
     pub(super) endpoint: Endpoint,
     /// The socket of the endpoint.
     pub(super) socket: Arc<Socket>,
+    pub(super) own_addresses: OwnAddresses,
     /// A permit for each member without a vote that is being dialled, up to [`OBSERVER_DIALS`].
     pub(super) observer_dials: Semaphore,
     pub(super) tls: Tls,
@@ -159,7 +161,7 @@ impl PeerLayer {
     }
 
     /// Explains the end of a connection between `from`, on this host, and `to`.
-    pub(super) fn setback(
+    pub(super) async fn setback(
         &self,
         end: &ConnectionError,
         peer: &PeerState,
@@ -177,7 +179,7 @@ impl PeerLayer {
             from: from.or(bound).map(|ip| ip.to_canonical()),
             refused: self.socket.refused(to),
         };
-        Setback::Failed(unreachable.why(&own_addresses()))
+        Setback::Failed(unreachable.why(&self.own_addresses.get().await))
     }
 
     /// Reports a setback of an incoming connection.

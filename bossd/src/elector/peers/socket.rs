@@ -49,8 +49,9 @@ impl Socket {
         let socket = UdpSocket::bind(listen)?;
         socket.set_nonblocking(true)?;
         let state = UdpSocketState::new((&socket).into())?;
-        // The system grants what `net.core.wmem_max` allows. That is at least twice the usual size.
-        state.set_send_buffer_size((&socket).into(), SEND_BUFFER)?;
+        // The system grants what `net.core.wmem_max` and `rmem_max` allow: twice the usual size or more.
+        state.set_send_buffer_size((&socket).into(), BUFFER)?;
+        state.set_recv_buffer_size((&socket).into(), BUFFER)?;
         let io = watch(socket, Interest::READABLE)?;
         Ok(Self { io, state, is_full: AtomicBool::new(false), routes: Mutex::default() })
     }
@@ -209,9 +210,10 @@ fn canonical(address: SocketAddr) -> SocketAddr {
 /// More than the largest cluster has addresses, with those that discovery finds. When it is reached,
 /// all are forgotten, and open connections leave from the address that the system chooses.
 const MAX_ROUTES: usize = 2_048;
-/// Packets to a host that is off wait for three seconds in this buffer, for an answer to ARP. If it is
-/// full, no heartbeat leaves. This reserves no memory.
-const SEND_BUFFER: usize = 1024 * 1024;
+/// Packets to a host that is off wait for three seconds in the send buffer, for an answer to ARP. If it is
+/// full, no heartbeat leaves. The replies of all members must fit into the other one. This reserves no
+/// memory.
+const BUFFER: usize = 1024 * 1024;
 /// The shortest pause before another attempt to send.
 const BRIEFLY: Duration = Duration::from_millis(1);
 

@@ -20,7 +20,8 @@ pub(in crate::elector) struct OwnEnd {
     is_up: bool,
 }
 
-/// Returns the current addresses of this host, or none if they cannot be read.
+/// Returns the current addresses of this host, or none if they cannot be read. This can take long, so
+/// the election's thread uses [`super::own_addresses`].
 pub(in crate::elector) fn own_addresses() -> Vec<OwnEnd> {
     let Ok(all) = getifaddrs() else { return Vec::new() };
     let own = all.filter_map(|found| {
@@ -42,14 +43,17 @@ pub(in crate::elector) fn own_addresses() -> Vec<OwnEnd> {
 /// This host may not have that address, because it is behind NAT, or because the name maps to the
 /// loopback address here. It then dials from the address that the system chose before any hook had
 /// run. If the member does not answer, that address is also tried from time to time, because the
-/// member may be reached through another network. If the route leads through another interface by now,
-/// for example a tunnel that came up later, the address of that one is tried, and kept if it works.
+/// member may be reached through another network.
+///
+/// Without its listed address, the host may have chosen before the right network was there, such as a
+/// tunnel. If the route leads through another interface by now, the address of that one is tried from time
+/// to time, and kept if it works.
 pub(super) async fn source(shared: &PeerLayer, peer: &PeerState, to: SocketAddr) -> Option<IpAddr> {
     let settings = &shared.settings;
     if !settings.listen.ip().is_unspecified() {
         return None;
     }
-    let here = own_addresses();
+    let here = shared.own_addresses.get().await;
     let is_here = |ip: &IpAddr| here.iter().any(|own| own.ip == *ip);
     let to = SocketAddr::new(to.ip().to_canonical(), to.port());
     let virtual_ips = shared.virtual_ips.read().unwrap_or_else(PoisonError::into_inner).clone();
@@ -67,7 +71,7 @@ pub(super) async fn source(shared: &PeerLayer, peer: &PeerState, to: SocketAddr)
         listed.into_iter().map(|address| address.ip()).find(|ip| can_reach(ip) && is_here(ip));
     let unanswered = peer.unanswered();
     let interface = |ip: Option<IpAddr>| here.iter().find(|own| Some(own.ip) == ip).map(device);
-    let moved = is_for_other_way(unanswered).then(usual).flatten();
+    let moved = (own.is_none() && is_for_other_way(unanswered)).then(usual).flatten();
     let moved = moved.filter(|moved| interface(Some(*moved)) != interface(first));
     peer.try_source(moved);
     choose(to.ip(), own, moved.or(first), unanswered)

@@ -60,7 +60,7 @@ impl Link {
     pub async fn run(self) {
         let (ending, why) = match self.carry().await {
             Ok(()) => (Ending::Other, "the connection has ended".to_owned()),
-            Err(end @ End::Unreachable(..)) => (Ending::Unreachable, end.to_string()),
+            Err(end) if end.is_unreachable() => (Ending::Unreachable, end.to_string()),
             Err(end) => (Ending::Other, end.to_string()),
         };
         self.tell(Heard::Ended(ending, why)).await;
@@ -82,7 +82,7 @@ impl Link {
         let mut errors = Vec::new();
         for listed in &self.addresses {
             let found = self.look_ups.addresses(listed).await.unwrap_or_else(|why| {
-                errors.push(End::Refused(why));
+                errors.push(End::NoAddress(why));
                 Vec::new()
             });
             for address in found {
@@ -93,7 +93,7 @@ impl Link {
                 }
             }
         }
-        let best = errors.into_iter().max_by_key(|end| !matches!(end, End::Unreachable(..)));
+        let best = errors.into_iter().max_by_key(|end| !end.is_unreachable());
         Err(best.unwrap_or(End::Silent))
     }
 

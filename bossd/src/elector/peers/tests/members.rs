@@ -61,7 +61,10 @@ async fn a_member_that_is_not_at_its_listed_address_is_dialled_where_it_was_foun
     alpha.peers.set_found("beta", vec![cluster.address("alpha"), moved.listen]);
     let shared = &alpha.peers.shared;
     let beta = shared.peer("beta").expect("a member").state;
-    let tried: Vec<_> = (0..4).filter_map(|_| shared.elsewhere(&beta)).collect();
+    let mut tried = Vec::new();
+    for _ in 0..4 {
+        tried.extend(shared.elsewhere(&beta).await);
+    }
     assert_eq!(tried, [moved.listen; 2], "never its own address");
     let _beta = Node::start(moved);
     connected_at_last(&mut alpha, "beta").await;
