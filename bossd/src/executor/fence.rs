@@ -19,7 +19,7 @@ use election::Span;
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::Pid;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
-use tokio::process::{Child, Command};
+use tokio::process::{Child, ChildStdout, Command};
 use tracing::{info, warn};
 
 use super::results::Results;
@@ -108,9 +108,10 @@ async fn carry_out(
     let left = limit.left_until_either(clock::now());
     let mut in_unit = None;
     let ended = async {
-        if unit {
-            // After an error, systemd-run says why, and fails.
-            let _ = attend_unit(&mut child, program, &mut in_unit).await;
+        // After an error, systemd-run says why, and fails.
+        if unit && let Ok(output) = open_gate(&mut child, &mut in_unit).await {
+            // A process that has left the unit may keep the pipe open.
+            tokio::spawn(log_output(program.clone(), output));
         }
         child.wait().await
     };
@@ -141,18 +142,17 @@ async fn carry_out(
     }
 }
 
-/// Opens the gate when the unit is there, notes its `process`, and logs its output. If this is dropped
+/// Opens the gate when the unit is there, notes its `process`, and returns its output. If this is dropped
 /// before, the gate stays closed.
-async fn attend_unit(
-    child: &mut Child,
-    program: &str,
-    process: &mut Option<Watched>,
-) -> io::Result<()> {
+async fn open_gate(child: &mut Child, process: &mut Option<Watched>) -> io::Result<ChildStdout> {
     let pipes = child.stdin.take().zip(child.stdout.take());
     let (mut stdin, mut stdout) = pipes.ok_or(io::ErrorKind::BrokenPipe)?;
     *process = Watched::find(gate::greeting(&mut stdout).await?).await;
     stdin.write_all(gate::GO).await?;
-    drop(stdin);
+    Ok(stdout)
+}
+
+async fn log_output(program: String, mut stdout: ChildStdout) -> io::Result<()> {
     let mut lines = BufReader::new((&mut stdout).take(MOST_LOGGED)).split(b'\n');
     while let Some(line) = lines.next_segment().await? {
         info!("{program}: {}", String::from_utf8_lossy(&line));

@@ -18,6 +18,8 @@ pub(super) struct Dialog {
     orders: Vec<StopOrder>,
     /// The units of the orders that have failed. systemd may not have got them.
     failed_orders: Vec<Vec<String>>,
+    /// The units of the last order that comes before all starts.
+    first: Vec<String>,
     /// An order has succeeded.
     has_taken: bool,
     /// An order was given again after it had failed.
@@ -57,6 +59,7 @@ impl Dialog {
             patience,
             orders: Vec::new(),
             failed_orders: Vec::new(),
+            first: Vec::new(),
             has_taken: false,
             has_repeated: false,
             ordered: Instant::now(),
@@ -70,10 +73,21 @@ impl Dialog {
 
     /// Orders systemd to stop units, on a thread.
     pub(super) fn stop(&mut self, units: Vec<String>) {
+        self.order(units, |systemd, units| systemd.stop(&[&["--no-block"], units].concat()));
+    }
+
+    /// Orders a busy systemd to stop units before it starts anything, unless it has that order.
+    pub(super) fn stop_first(&mut self, units: Vec<String>) {
+        if self.systemd.has_socket() && self.first != units {
+            self.first.clone_from(&units);
+            self.order(units, Systemctl::stop_first);
+        }
+    }
+
+    fn order(&mut self, units: Vec<String>, how: fn(&Systemctl, &[&str]) -> Result<(), String>) {
         let (systemd, given) = (self.systemd.clone(), units.clone());
-        let result = on_thread(move || {
-            systemd.stop_first(&given.iter().map(String::as_str).collect::<Vec<_>>())
-        });
+        let result =
+            on_thread(move || how(&systemd, &given.iter().map(String::as_str).collect::<Vec<_>>()));
         self.orders.push(StopOrder { units, result });
         self.ordered = Instant::now();
     }

@@ -66,8 +66,12 @@ impl Systemctl {
         self.stop_with(words, Stdio::null())
     }
 
-    /// The same for an urgent demote. The units are not awaited, and systemd has the order before it
-    /// starts anything.
+    /// Returns whether [`stop_first`](Self::stop_first) can do more than `stop`.
+    pub(super) fn has_socket(&self) -> bool {
+        self.socket.is_some()
+    }
+
+    /// Orders a busy systemd to stop units before it starts anything. The units are not awaited.
     pub(super) fn stop_first(&self, units: &[&str]) -> Result<(), String> {
         let early = self.socket.and_then(|socket| early_order::send(socket, units).ok());
         // The call prints nothing, and keeps the connection open for as long as systemd is busy.

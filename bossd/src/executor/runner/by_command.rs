@@ -108,7 +108,8 @@ fn arguments(unit: &Transient, pipes: &[PathBuf; 3]) -> Vec<String> {
         list.push(format!("--property={stream}=file:{}", pipe.display()));
     }
     list.push("--property=IgnoreSIGPIPE=no".to_owned());
-    // Otherwise a unit that has succeeded could not be told from a failed one that was reset.
+    // Otherwise a unit that has succeeded could not be told from a failed one that was reset. What such
+    // a hook leaves is then killed by the runner or the clean-up, not by systemd.
     list.push("--property=RemainAfterExit=yes".to_owned());
     list.extend(ends_whole(Span::from_nanos(unit.most_us.saturating_mul(1_000))));
     let (program, own) = &unit.command;

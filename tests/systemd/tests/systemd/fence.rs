@@ -17,6 +17,7 @@ const FENCE: &str = r#"cat >/usr/local/sbin/cuts-off <<'EOF'
 [ "$(readlink /proc/self/ns/mnt)" = "$(readlink /proc/1/ns/mnt)" ] && sees=host || sees=sandbox
 echo "$BOSS_NODE $BOSS_TARGET $sees" >>/mnt/shared/fenced
 echo "it is off"
+systemd-run --quiet --scope setsid --fork sleep 600
 [ ! -e /mnt/shared/dies ] || kill -TERM $$
 EOF
 chmod 0755 /usr/local/sbin/cuts-off

@@ -6,7 +6,7 @@ use harness::until;
 use network::disk::{self, Disk};
 use systemd::{Machine, Site};
 
-use crate::busy_systemd::{HOST, keep_busy};
+use crate::busy_systemd::HOST;
 use crate::hook_units::{as_units, install, no_units};
 use crate::possible;
 
@@ -17,6 +17,15 @@ echo $$ >/run/in-$1
 while [ -e /run/waits-$1 ]; do sleep 0.01; done
 echo >>/run/ended-$1
 [ ! -e /run/fails-$1 ] || exit 3
+";
+
+/// Its first demote keeps systemd busy, and ends after two seconds.
+const ENDS_LATE: &str = "#!/bin/sh
+[ $1 = demote ] && [ -e /run/busy ] || exit 0
+systemctl daemon-reload >/dev/null 2>&1 &
+until [ -e /run/is-busy ]; do sleep 0.01; done
+sleep 2
+rm /run/busy
 ";
 
 /// Its promote leaves a process that waits for a disk.
@@ -77,7 +86,7 @@ fn a_hook_goes_on_when_the_bus_restarts() {
 
 #[test]
 fn a_demote_whose_time_is_over_before_the_report_of_its_end_does_not_end_bossd() {
-    let Some(mut site) = server(WAITS) else { return };
+    let Some(mut site) = server(ENDS_LATE) else { return };
     site.machine(0).done(HOST);
     site.machine(0).done("systemctl disable --quiet web.service srv-share.mount");
     site.machine(0).done("echo 'timeout = \"3s\"' >>/etc/boss/node.toml");
@@ -85,11 +94,8 @@ fn a_demote_whose_time_is_over_before_the_report_of_its_end_does_not_end_bossd()
     site.start_all();
     let machine = site.machine(0);
     let main = machine.property("bossd", "MainPID");
-    machine.done("touch /run/waits-demote && bossctl drain --force");
-    await_file(machine, "/run/in-demote");
-    keep_busy(machine, "4");
-    // The hook ends in the second half of its time.
-    machine.done("sleep 1.7; rm /run/waits-demote");
+    machine.done("echo 4 >/run/busy && bossctl drain --force");
+    machine.logged("has not reported how it ended");
     machine.logged("demoted epoch");
     assert_eq!(machine.property("bossd", "MainPID"), main, "{}", machine.journal());
 }

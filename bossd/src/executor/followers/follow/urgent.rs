@@ -120,9 +120,15 @@ impl<'s> UrgentStop<'s> {
             }
             self.search_files();
             self.take_killable();
+            // Not sooner: this order overtakes the question, and systemd may forget what it has stopped.
+            let is_busy = self.systemd.is_silent() && self.knows_all();
+            if is_busy {
+                let target = [self.stop.target.to_owned()];
+                self.systemd.stop_first([&target, &*self.stop.followers.units()].concat());
+            }
             let running = self.stop.processes.of_with_retry(&self.stop.followers);
             self.is_proven &= running.is_empty();
-            if running.is_empty() && self.have_ended() {
+            if running.is_empty() && self.have_ended(is_busy) {
                 return Ok(self.stop.followers.units());
             }
             self.end_processes(&running);
@@ -234,15 +240,15 @@ impl<'s> UrgentStop<'s> {
         self.systemd.stop([self.stop.target.to_owned()].into_iter().chain(units).collect());
     }
 
-    /// Returns whether the units have ended, if none of their processes runs.
-    fn have_ended(&self) -> bool {
+    /// Returns whether the units have ended, if none of their processes runs. If systemd `is_busy`, all
+    /// units are known without it.
+    fn have_ended(&self, is_busy: bool) -> bool {
         if self.is_proven {
             // systemd only sees that a file system has left the kernel's list.
             return self.systemd.is_settled() && !self.stop.mounts.is_unmounting();
         }
         let followers = &self.stop.followers;
-        self.systemd.is_silent()
-            && self.knows_all()
+        is_busy
             && self.systemd.has_orders()
             && followers.can_end_without_systemd()
             && self.stop.mounts.end(followers, part(self.end, 2))
