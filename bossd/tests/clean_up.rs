@@ -106,6 +106,17 @@ impl Bench {
 }
 
 #[test]
+fn a_clean_up_demotes_in_the_run_directory_of_the_daemon_although_the_files_name_another() {
+    let bench = Bench::new(0, "").acted().edited();
+    let node = fs::read_to_string(bench.path("node.toml")).unwrap();
+    fs::write(bench.path("node.toml"), node.replace("\"run\"", "\"other\"")).unwrap();
+    let mut command = bench.command(&["--clean-up"]);
+    assert_eq!(Bench::status(command.env("RUNTIME_DIRECTORY", bench.path("run"))), sysexits::OK);
+    assert_eq!(bench.log(), "demote\n");
+    assert_eq!(bench.marker().read(), Marker::Idle { epoch: Epoch(7) });
+}
+
+#[test]
 fn a_daemon_that_cannot_start_demotes_what_the_previous_run_left() {
     // The certificate is missing, as unusable as an expired one.
     let bench = Bench::new(0, "").acted();

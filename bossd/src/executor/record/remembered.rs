@@ -21,7 +21,8 @@ use crate::state::directory::own_entry;
 use crate::state::own_address::with_own_address;
 
 const FILE: &str = "configuration";
-/// systemd sets this variable to the run directory. It is used if the configuration cannot be read.
+/// systemd sets this variable to the run directory. It is used if something may be active there, or if the
+/// configuration cannot be read.
 pub(crate) const RUN_DIRECTORY: &str = "RUNTIME_DIRECTORY";
 const USUAL_RUN_DIRECTORY: &str = "/run/boss";
 /// How long a clean-up waits for the disk with the present files, and for that with the state if the
@@ -52,6 +53,14 @@ pub(crate) fn keep(run_directory: &Path, sources: &Sources, host_name: &str) {
     }
 }
 
+/// The same after a reload. Files that name another run directory apply only after a restart, and would
+/// lead a clean-up there.
+pub(crate) fn keep_reloaded(run_directory: &Path, sources: &Sources, host_name: &str) {
+    if NodeBasics::of(sources, host_name).is_none_or(|me| me.run_directory == run_directory) {
+        keep(run_directory, sources, host_name);
+    }
+}
+
 fn write(run_directory: &Path, kept: &SavedConfig) -> io::Result<()> {
     let temporary = run_directory.join(FILE).with_extension("new");
     let mut options = OpenOptions::new();
@@ -64,6 +73,11 @@ fn write(run_directory: &Path, kept: &SavedConfig) -> io::Result<()> {
 /// files and host name. If their disk does not answer, the run directory is the one that the
 /// environment names.
 pub(crate) fn kept(path: &Path, host_name: &str) -> Result<SavedConfig, ConfigError> {
+    // The present files may name another run directory.
+    let has_acted = given_run_directory().filter(|directory| may_stand(directory));
+    if let Some(kept) = has_acted.and_then(|directory| load(&directory, path, host_name)) {
+        return Ok(kept);
+    }
     let given = || given_run_directory().unwrap_or_else(|| USUAL_RUN_DIRECTORY.into());
     let file = path.to_owned();
     let present = match in_time(move || config::read(&file)) {
@@ -103,24 +117,30 @@ pub(crate) fn has_left_other(path: &Path) -> bool {
     let Ok(kept) = kept(path, &host_name) else { return false };
     let Ok(sources) = config::read(path) else { return false };
     let Ok(config) = config::parse_kept(&kept.sources, &kept.host_name) else { return false };
-    let marker = MarkerFile::new(&config.node.record_directory()).read();
-    let may_stand = matches!(marker, Marker::Acting { .. } | Marker::Unreadable);
     // No hook depends on the member's own address.
     let sources = Sources { own_address: kept.sources.own_address.clone(), ..sources };
-    may_stand && kept != SavedConfig { sources, host_name }
+    may_stand(&config.node.record_directory()) && kept != SavedConfig { sources, host_name }
+}
+
+/// Returns whether the marker in this directory says that hooks may be promoted.
+fn may_stand(directory: &Path) -> bool {
+    matches!(MarkerFile::new(directory).read(), Marker::Acting { .. } | Marker::Unreadable)
 }
 
 /// X7: returns whether a daemon with the present files demotes what an earlier run left: it finds
 /// the record of the promoted hooks, and calls the same scripts for keepalived.
 pub(crate) fn can_demote_what_is_left(path: &Path) -> bool {
     let Ok(host_name) = config::host_name() else { return false };
-    // This has the present run directory, or else it would not have been found.
     let Ok(kept) = kept(path, &host_name) else { return false };
     let Ok(earlier) = config::parse_kept(&kept.sources, &kept.host_name) else { return false };
     let present = config::read(path)
         .and_then(|sources| config::parse(&with_own_address(sources, &host_name), &host_name));
     let has_record = Record::of_hooks(&earlier.node.record_directory()).known().is_some();
-    has_record && present.is_ok_and(|present| present.keepalived == earlier.keepalived)
+    let is_alike = |present: Config| {
+        present.keepalived == earlier.keepalived
+            && present.node.run_directory == earlier.node.run_directory
+    };
+    has_record && present.is_ok_and(is_alike)
 }
 
 /// Returns whether no daemon has run since the service manager created the run directory. Then
