@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use super::error::ExecutorError;
 use super::lock;
+use super::network::Network;
 use super::periodic_check::PeriodicCheck;
 use super::record::Record;
 use super::record::remembered;
@@ -133,10 +134,19 @@ fn record(config: &Config, marker: &MarkerFile, epoch: Epoch) -> io::Result<bool
     if matches!(marker.read(), Marker::Acting { epoch: now, .. } if now != epoch) {
         return Ok(false);
     }
+    remove_addresses(config, epoch)?;
     marker.write_idle(epoch)?;
     Record::of_hooks(&config.node.record_directory()).forget()?;
     Record::of_followers(&config.node.run_directory).forget()?;
     Ok(true)
+}
+
+/// Removes the virtual addresses. bossd has set them, so the operator has not thought of them.
+fn remove_addresses(config: &Config, epoch: Epoch) -> io::Result<()> {
+    let record = Record::of_addresses(&config.node.record_directory()).read();
+    let (network, _news) = Network::new(false);
+    network.clean_up(record.iter().filter_map(|line| line.parse().ok()).collect(), true)?;
+    network.remove(epoch).blocking_recv().map_err(io::Error::other)?.map_err(io::Error::other)
 }
 
 /// Tells the running bossd, which accepts it if its demote has failed.

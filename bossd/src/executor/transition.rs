@@ -29,6 +29,7 @@ use std::rc::Rc;
 
 use election::{Epoch, Executor, Moment, Span};
 use tokio::sync::{mpsc, watch};
+use tokio::task::AbortHandle;
 
 use self::attempts::Attempts;
 use self::sequence::{DemoteLimit, StepLog};
@@ -127,6 +128,8 @@ pub(super) struct Transitions {
     keepalived: Rc<RefCell<KeepalivedState>>,
     preparing: Preparing,
     network: Network,
+    /// The task that sets the addresses of the last reload.
+    setting_more: Option<AbortHandle>,
     /// Consecutive demotes that have failed.
     failed_demotes: u32,
     /// What the log says about them.
@@ -170,6 +173,7 @@ impl Transitions {
             follow: None,
             missed: MissedCalls::default(),
             promoted: None,
+            setting_more: None,
             reassert: None,
             reassert_after: Moment::default(),
             members: MembersHooks::default(),

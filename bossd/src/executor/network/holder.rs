@@ -215,6 +215,8 @@ impl Holder {
         }
         self.is_asking = false;
         self.addresses.iter_mut().for_each(BossAddress::end);
+        // During the reign they could not move.
+        self.find_places();
         // What could not be removed is tried again.
         self.ours.values_mut().for_each(|failed| *failed = None);
     }
@@ -307,14 +309,19 @@ impl Holder {
 
     /// Returns when the thread has something to do, if nothing happens before.
     pub(super) fn wake(&self, now: Moment) -> Option<Moment> {
-        let permit = self.reign.as_ref().map(|_| self.permit);
-        let is_lost = self.addresses.iter().any(|one| one.place.is_none());
-        let look = is_lost.then(|| now.plus(LOOK_AGAIN));
+        // An extension wakes no thread, and may come a moment after the end was seen here.
+        let end = if self.acts(now) { self.permit } else { now.plus(FOR_EXTENSION) };
+        let permit = self.reign.as_ref().map(|_| end);
+        let look = self.lacks_interface().then(|| now.plus(LOOK_AGAIN));
         let times = [permit, look, self.list_at].into_iter().flatten();
         let removals = self.ours.values().flatten().map(KernelRefusal::again);
         let all = times.chain(removals).chain(self.addresses.iter().flat_map(BossAddress::wakes));
         // Nothing is left to do for what is past.
         all.filter(|at| !at.over_when_either(now)).reduce(Moment::earliest)
+    }
+
+    fn lacks_interface(&self) -> bool {
+        self.addresses.iter().any(|one| self.interface_of(one).is_none())
     }
 
     fn has(&self, spot: Spot) -> bool {
@@ -347,6 +354,8 @@ fn is_same(one: Spot, other: Spot) -> bool {
 }
 
 const NOT_BOSS: &str = "this node is not boss any more";
+/// How often to read the end of the permit after it, until a demote begins.
+const FOR_EXTENSION: Span = Span::from_millis(10);
 /// How often to look for an interface, because the kernel does not tell about a new default route.
 const LOOK_AGAIN: Span = Span::from_secs(2);
 

@@ -58,7 +58,10 @@ impl Preparation {
 
 impl Transitions {
     /// Applies changed addresses. If this node is boss, new ones are recorded before they are set.
-    pub(super) fn reconfigure_addresses(&self) {
+    pub(super) fn reconfigure_addresses(&mut self) {
+        if let Some(earlier) = self.setting_more.take() {
+            earlier.abort();
+        }
         if let Err(error) = self.network.configure(NetworkConfig::of(&self.config)) {
             warn!(
                 message_id = journal::SYSTEM_REFUSES,
@@ -72,32 +75,49 @@ impl Transitions {
         let Some(epoch) = acting.filter(|_| !self.config.addresses.is_empty()) else { return };
         let (network, machine, config) =
             (self.network.clone(), self.machine.clone(), self.config.clone());
-        tokio::task::spawn_local(async move {
+        let task = tokio::task::spawn_local(async move {
             if let Err(why) = set_more(&network, &machine, &config, epoch).await {
                 warn!(message_id = journal::ADDRESS_REFUSED, "after the reload: {why}");
             }
         });
+        self.setting_more = Some(task.abort_handle());
     }
 }
 
-/// Sets the addresses of a reloaded configuration on a node that is boss.
+/// Sets the addresses of a reloaded configuration on a node that is boss. The old ones are gone, so it
+/// waits for what is missing, such as an interface. The thread itself repeats what the kernel refuses.
 async fn set_more(
     network: &Network,
     machine: &RefCell<Executor>,
     config: &Config,
     epoch: Epoch,
 ) -> Result<(), String> {
+    let mut told = None;
+    // If a demote has begun, it removes all of them.
+    while permit_end(machine, epoch).is_some() {
+        match (record_places(network, config).await, permit_end(machine, epoch)) {
+            (Ok(places), Some(until)) => {
+                return answer_within(PATIENCE, network.set(epoch, until, places)).await;
+            }
+            (Err(why), Some(_)) => {
+                if told.replace(why.clone()).as_ref() != Some(&why) {
+                    warn!(message_id = journal::ADDRESS_REFUSED, "after the reload: {why}");
+                }
+                let _ = clock::pause(BETWEEN_TRIES).await;
+            }
+            (_, None) => break,
+        }
+    }
+    Ok(())
+}
+
+async fn record_places(network: &Network, config: &Config) -> Result<Vec<Placed>, String> {
     let places = places(network, config).await?;
     let record = Record::of_addresses(&config.node.record_directory());
     let lines: Vec<_> = places.iter().map(ToString::to_string).collect();
     let written = run_within(PATIENCE, move || record.add(&lines)).await;
     let written = written.ok_or("the disk of the run directory does not answer")?;
-    written.map_err(|error| error.to_string())?;
-    match permit_end(machine, epoch) {
-        Some(until) => answer_within(PATIENCE, network.set(epoch, until, places)).await,
-        // A demote has begun, and removes all of them.
-        None => Ok(()),
-    }
+    written.map(|()| places).map_err(|error| error.to_string())
 }
 
 /// Returns where the addresses will be set. Neighbours are asked whether one of them has an
@@ -167,6 +187,7 @@ async fn answer_before<T>(
     }
 }
 
+const BETWEEN_TRIES: Span = Span::from_secs(1);
 const NO_THREAD: &str = "the network thread does not run";
 const TOO_LATE: &str = "the kernel does not change virtual addresses in time: another program may \
                         hold its lock for the network";

@@ -8,6 +8,7 @@ use control::model::{Status, VirtualAddress};
 use harness::{Acting, boot_ns, until};
 use network::command::run;
 use network::{Options, SHARED, SHARED6, Service, Site, service_plan};
+use nix::sys::signal::{Signal, kill};
 
 use crate::{allowed, others, resign};
 
@@ -53,6 +54,50 @@ fn a_virtual_address_that_something_removes_is_back_within_100_ms() {
     }
     service.agree_on(&boss);
     assert_eq!(service.judge(Some(&boss)).len(), 1, "the boss has stayed");
+}
+
+#[test]
+fn an_address_of_a_reload_is_set_when_its_interface_appears() {
+    if !allowed() {
+        return;
+    }
+    let mut service = Service::start(&service_plan(1, ""));
+    let boss = service.boss();
+    let config = service.node(0).config();
+    let more = "\n[[address]]\naddress = [\"198.51.100.7\"]\ninterface = \"vlan7\"\n";
+    fs::write(&config, fs::read_to_string(&config).expect("our own file") + more).expect("ours");
+    service.client(0).reload(true).expect("it is valid");
+    service.logged(0, "after the reload: cannot set 198.51.100.7");
+    let lines = "link add vlan7 type veth peer name end7\nlink set vlan7 up\nlink set end7 up\n";
+    service.lan().host(0).ip(lines).expect("our own host");
+    let wanted = IpAddr::from([198, 51, 100, 7]);
+    let addresses = || service.lan().host(0).addresses().expect("our own host");
+    until("it is set", || addresses().contains(&wanted).then_some(()));
+    service.agree_on(&boss);
+}
+
+#[test]
+fn a_declaration_by_hand_removes_the_addresses_of_a_dead_bossd() {
+    if !allowed() {
+        return;
+    }
+    let mut service = Service::start(&service_plan(1, ""));
+    service.boss();
+    // Stopped first, so that none of them cleans up after another.
+    let all: Vec<_> = service.node(0).processes().into_iter().collect();
+    for signal in [Signal::SIGSTOP, Signal::SIGKILL] {
+        for pid in &all {
+            let _ = kill(*pid, signal);
+        }
+    }
+    service.ended(0, &all);
+    let has_it = || service.lan().host(0).addresses().expect("ours").contains(&SHARED.into());
+    assert!(has_it());
+    let config = service.node(0).config().display().to_string();
+    let bossd = harness::plan(&[]).bossd.display().to_string();
+    let declare = || run(&bossd, &["--clean-up", "--by-hand", "--config", &config]);
+    service.lan().host(0).within(declare).expect("our own host").expect("it is accepted");
+    assert!(!has_it());
 }
 
 #[test]

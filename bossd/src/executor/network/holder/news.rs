@@ -21,7 +21,7 @@ impl Holder {
         if self.interfaces.is_empty() && self.unlisted.is_none() {
             return Vec::new();
         }
-        if self.addresses.iter().any(|one| one.place.is_none()) {
+        if self.lacks_interface() {
             self.find_places();
         }
         for one in &mut self.addresses {

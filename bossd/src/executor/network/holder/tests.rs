@@ -49,6 +49,8 @@ fn the_end_of_the_permit_removes_the_addresses_without_an_order() {
     host.go();
     assert_eq!(host.take_log(), ["-192.0.2.10", "-2001:db8::10"]);
     // The permit's loop had extended it in time, but this was read too late.
+    let wake = host.holder.wake(host.now).expect("no order wakes the thread");
+    assert!(host.now.elapsed(wake) < Span::from_millis(100));
     host.holder.set_permit(end.plus(Span::from_millis(400)));
     host.go();
     assert_eq!(host.take_log(), ["+192.0.2.10", "+2001:db8::10"]);
@@ -83,6 +85,38 @@ fn what_another_program_removes_is_restored_at_once_and_counted() {
     host.go();
     let status = host.status("192.0.2.10/32");
     assert_eq!((status.is_set, status.restored, status.trouble), (true, 21, None));
+}
+
+#[test]
+fn an_address_whose_change_the_kernel_refuses_is_still_removed() {
+    let mut host = Host::acting(ALONE);
+    host.refuses = Some(Errno::ENOBUFS);
+    let mut changed = config(ALONE, Some("eth0"));
+    changed.addresses[0].options.label = Some("eth0:web".to_owned());
+    host.order(NetworkOrder::Configure(changed));
+    host.go();
+    host.refuses = None;
+    host.take_log();
+    assert_eq!(host.remove(3), Ok(()));
+    assert_eq!(host.take_log(), ["-192.0.2.10", "-2001:db8::10"]);
+}
+
+#[test]
+fn addresses_without_an_interface_follow_the_own_address_after_a_demote() {
+    let mut host = Host::with(ALONE);
+    let own = Some(IpAddr::from([192, 0, 2, 1]));
+    host.order(NetworkOrder::Configure(NetworkConfig { own, ..config(ALONE, None) }));
+    let places = host.prepare().expect("eth0 has the own address");
+    assert_eq!(host.set(3, places), Ok(()));
+    let (old, new) = (host.interfaces.remove(1).number, host.interfaces[1].number);
+    host.addresses.retain(|found| !found.is_ours);
+    host.addresses.iter_mut().for_each(|found| found.interface = new);
+    host.holder.handle_message(host.now, Message::InterfaceGone(old));
+    host.holder.handle_loss(host.now);
+    host.go();
+    assert_eq!(host.status("192.0.2.10/32").interface, "eth0", "not while it is boss");
+    assert_eq!(host.remove(3), Ok(()));
+    assert_eq!(host.status("192.0.2.10/32").interface, "eth1");
 }
 
 #[test]
