@@ -18,7 +18,7 @@ pub const HISTORY: usize = 64;
 /// The longest hold-off. It doubles with each failure up to this.
 pub const LONGEST_HOLD_OFF: Span = Span::from_secs(600);
 /// The most removed members that are remembered, and the most replaced incarnations, so that the
-/// cluster state stays below 64 KiB.
+/// cluster state fits into a frame.
 pub const MOST_REMOVED: usize = 100;
 
 /// The document that the voters agree on.

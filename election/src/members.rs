@@ -9,7 +9,7 @@ use crate::id::{Incarnation, NodeId};
 
 /// The most members with a vote. With more, each write would wait for too many disks.
 pub const MOST_VOTERS: usize = 15;
-/// The most members of any kind, so that the cluster state stays below 64 KiB.
+/// The most members of any kind, so that the cluster state fits into a frame.
 pub const MOST_MEMBERS: usize = 300;
 /// The priority of a member without a configured one.
 pub const DEFAULT_PRIORITY: u8 = 100;
@@ -201,7 +201,7 @@ impl Members {
     }
 
     /// Returns the list with `member` under this name, or without the name if `member` is `None`.
-    pub(crate) fn with(&self, name: &NodeId, member: Option<Member>) -> Result<Self, MembersError> {
+    pub fn with(&self, name: &NodeId, member: Option<Member>) -> Result<Self, MembersError> {
         let others = self.0.iter().filter(|(other, _)| other != name).cloned();
         Self::new(others.chain(member.map(|member| (name.clone(), member))))
     }

@@ -352,11 +352,18 @@ impl Connection {
     }
 
     async fn send(&mut self, reply: &Reply) -> Result<(), ConnectionEnd> {
-        let bytes = varlink::encode(reply, MAX_REPLY)?;
+        let bytes = varlink::encode(reply, MAX_REPLY).or_else(|_| {
+            let refusal = Refusal::new(RefusalKind::Refused, TOO_LONG);
+            varlink::encode(&Reply::from(Fault::from(refusal)), MAX_REPLY)
+        })?;
         let written = self.stream.write_all(&bytes);
         Ok(within(&self.alarm, self.shared.limits.stall, written).await??)
     }
 }
+
+/// The answer in place of one that no client would accept.
+const TOO_LONG: &str = "the answer is longer than 1 MB, because many members report checks or \
+                        problems. Let observers attach instead of being members (bossd(8))";
 
 async fn within<T>(
     alarm: &AlarmTimer,

@@ -1,13 +1,27 @@
 //! Carries out what the node requests: writes, messages, orders to the executor, answers and log lines.
 
-use election::{Effect, Message, NodeId, Ready};
+use std::sync::Arc;
+
+use election::{Effect, Envelope, Message, NodeId, Ready};
 use tracing::{error, info};
 
 use super::Driver;
 use super::peer_frames::confirmed_off;
-use crate::elector::peers::wire;
+use crate::elector::peers::{Frame, wire};
 use crate::ipc::ToExecutor;
 use crate::{journal, sysexits};
+
+/// A message and its frame.
+type Encoded = (Envelope, Frame);
+
+fn is_same_state(one: &Envelope, other: &Envelope) -> bool {
+    match (&one.message, &other.message) {
+        (Message::Publish { state: first }, Message::Publish { state: second }) => {
+            Arc::ptr_eq(first, second) && one.term == other.term
+        }
+        _ => false,
+    }
+}
 
 impl Driver {
     /// Carries out what the node requests, in order. The answers of the record in a store can lead to
@@ -19,8 +33,9 @@ impl Driver {
             if let Some(write) = write {
                 self.storage.write(write);
             }
+            let mut published = None;
             for effect in effects {
-                self.carry_out_effect(effect);
+                self.carry_out_effect(effect, &mut published);
             }
             if !self.store.advance(&mut self.node) {
                 break;
@@ -29,9 +44,18 @@ impl Driver {
         self.store.ask(self.node.state());
     }
 
-    fn carry_out_effect(&mut self, effect: Effect) {
+    fn carry_out_effect(&mut self, effect: Effect, published: &mut Option<Encoded>) {
         match effect {
-            Effect::Send { to, envelope } => self.send(&to, &envelope),
+            Effect::Send { to, envelope }
+                if matches!(envelope.message, Message::Publish { .. }) =>
+            {
+                // A new state goes to every member, and there may be hundreds.
+                published.take_if(|(last, _)| !is_same_state(last, &envelope));
+                let (envelope, frame) =
+                    published.get_or_insert_with(|| (envelope.clone(), wire::encode(&envelope)));
+                self.send(&to, envelope, frame);
+            }
+            Effect::Send { to, envelope } => self.send(&to, &envelope, &wire::encode(&envelope)),
             Effect::Act(act) => self.act(act),
             Effect::Answer { id, answer } => {
                 self.forwards.answer(id, answer, &self.peers);
@@ -58,12 +82,11 @@ impl Driver {
         }
     }
 
-    fn send(&mut self, to: &NodeId, envelope: &election::Envelope) {
-        let frame = wire::encode(envelope);
+    fn send(&mut self, to: &NodeId, envelope: &Envelope, frame: &Frame) {
         let sent = if envelope.message.is_datagram() {
-            self.peers.send_datagram(to.as_str(), &frame)
+            self.peers.send_datagram(to.as_str(), frame)
         } else {
-            self.peers.send(to.as_str(), &frame)
+            self.peers.send(to.as_str(), frame)
         };
         if let Message::Publish { state } = &envelope.message
             && state.members.find(to).is_none()

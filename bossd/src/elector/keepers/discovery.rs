@@ -10,6 +10,7 @@ use tracing::info;
 use crate::clock;
 use crate::elector::discovery::{AnnouncedServer, Finding};
 use crate::elector::driver::Driver;
+use crate::elector::orders::members::size::too_long;
 use crate::elector::peers::PeerAddress;
 use crate::journal;
 
@@ -121,7 +122,9 @@ impl Driver {
             kind: Kind::Observer,
             at_s: Some(clock::wall_s()),
         };
-        match self.node.handle_command(clock::now(), 0, Command::Member(change)) {
+        let why_not = too_long(&change, self.node.state());
+        let mut add = |change| self.node.handle_command(clock::now(), 0, Command::Member(change));
+        match why_not.map_or_else(|| add(change).map_err(|error| error.to_string()), Err) {
             Ok(_) => info!(
                 message_id = journal::AUTO_JOIN,
                 "adding {node} at {} as an observer ([discovery] auto-join)", server.address

@@ -72,10 +72,19 @@ impl Fences {
     /// Returns the commands to run now.
     fn look(&mut self, now: Moment, snapshot: &Snapshot) -> Vec<FenceOrder> {
         let mut orders = Vec::new();
+        let members = &snapshot.state.members;
+        let store = members.store().map(|(store, _)| store);
         for peer in &snapshot.peers {
             let node = &peer.node;
-            if snapshot.state.members.store().is_some_and(|(store, _)| store == node) {
+            if store == Some(node) {
                 // It has no host.
+                continue;
+            }
+            // This runs at each event, and there may be hundreds of observers.
+            let runs =
+                self.peers.get(node).is_some_and(|it| matches!(it.stage, FenceStage::Runs(_)));
+            if !runs && !members.has_vote(node) && !snapshot.is_waited_for(node) {
+                self.peers.remove(node);
                 continue;
             }
             let begin = || Silence { heard: now, stage: FenceStage::Begun };
@@ -112,7 +121,7 @@ impl Fences {
             }
             self.last += 1;
             let loss = loss(snapshot, node);
-            let member = snapshot.state.members.find(node);
+            let member = members.find(node);
             orders.push(FenceOrder {
                 run: self.last,
                 target: node.to_string(),

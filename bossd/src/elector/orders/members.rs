@@ -1,6 +1,7 @@
 //! An operator's changes of members: their form on the wire, their checks and their answers. They
 //! wait until every voter knows how members change (PROTOCOL.md 6).
 
+pub(in crate::elector) mod size;
 pub(in crate::elector) mod store_conflicts;
 
 use std::fmt;
@@ -217,11 +218,12 @@ pub(super) fn conflict(
     if snapshot.standing != Standing::Leader {
         return None;
     }
-    let of_store = match command {
-        Command::Member(change) => store_conflicts::conflict(change, &snapshot.state),
+    let of_change = match command {
+        Command::Member(change) => store_conflicts::conflict(change, &snapshot.state)
+            .or_else(|| size::too_long(change, &snapshot.state).map(refused)),
         _ => None,
     };
-    of_store.or_else(|| not_yet(snapshot, features))
+    of_change.or_else(|| not_yet(snapshot, features))
 }
 
 /// Returns why this leader cannot change members yet, or `None` if it can or does not lead.

@@ -5,7 +5,7 @@
 
 mod checks;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use control::history::MemberEvent;
@@ -32,12 +32,17 @@ const REMARKED_S: u64 = 24 * 60 * 60;
 
 /// All known changes. Each picture has a copy, so they are shared.
 #[derive(Debug, Clone, Default)]
-pub struct MemberLog(Arc<BTreeMap<ChangeId, MemberEvent>>);
+pub struct MemberLog {
+    changes: Arc<BTreeMap<ChangeId, MemberEvent>>,
+    /// The absences and failures whose last change is forgotten, by member and subject. Otherwise a leader
+    /// would record them again and again if there are more than the log keeps.
+    lasting: Arc<BTreeSet<(String, String)>>,
+}
 
 impl MemberLog {
     /// Records a change as the leader of this term.
     pub fn record(&mut self, term: u64, change: MemberEvent) {
-        let last = self.0.range((term, 0)..=(term, u32::MAX)).next_back();
+        let last = self.changes.range((term, 0)..=(term, u32::MAX)).next_back();
         let number = last.map_or(0, |((_, number), _)| number.saturating_add(1));
         self.add((term, number), change);
     }
@@ -45,7 +50,7 @@ impl MemberLog {
     /// Learns what a leader has recorded.
     pub fn learn(&mut self, wall_s: u64, changes: Vec<RecordedChange>) {
         for RecordedChange { id, ago_s, member, event, text } in changes {
-            if !self.0.contains_key(&id) {
+            if !self.changes.contains_key(&id) {
                 let at_s = wall_s.saturating_sub(ago_s);
                 self.add(id, MemberEvent { at_s, member, event, text });
             }
@@ -54,11 +59,14 @@ impl MemberLog {
 
     /// Returns all changes, for the saved history.
     pub(super) fn saved(&self) -> Vec<(ChangeId, MemberEvent)> {
-        self.0.iter().map(|(id, change)| (*id, change.clone())).collect()
+        self.changes.iter().map(|(id, change)| (*id, change.clone())).collect()
     }
 
     pub(super) fn add(&mut self, id: ChangeId, change: MemberEvent) {
-        let changes = Arc::make_mut(&mut self.0);
+        if change.event == REMOVED {
+            Arc::make_mut(&mut self.lasting).retain(|(member, _)| *member != change.member);
+        }
+        let changes = Arc::make_mut(&mut self.changes);
         changes.insert(id, change);
         while changes.len() > MOST_CHANGES {
             let mut counts = BTreeMap::<&str, usize>::new();
@@ -68,13 +76,21 @@ impl MemberLog {
             let most = counts.values().copied().max().unwrap_or_default();
             let oldest = changes.iter().find(|(_, it)| counts.get(&*it.member) == Some(&most));
             let Some(oldest) = oldest.map(|(id, _)| *id) else { return };
-            changes.remove(&oldest);
+            let Some(forgotten) = changes.remove(&oldest) else { return };
+            let Some(subject) = subject(&forgotten) else { continue };
+            let (lasting, key) =
+                (Arc::make_mut(&mut self.lasting), key(&forgotten.member, subject));
+            if [LEFT, LOST, checks::ILL].contains(&forgotten.event.as_str()) {
+                lasting.insert(key);
+            } else {
+                lasting.remove(&key);
+            }
         }
     }
 
     /// Returns the changes after this one, or all of them, for the other members.
     pub fn after(&self, wall_s: u64, known: Option<ChangeId>) -> Vec<RecordedChange> {
-        let new = self.0.iter().filter(|(id, _)| known.is_none_or(|known| **id > known));
+        let new = self.changes.iter().filter(|(id, _)| known.is_none_or(|known| **id > known));
         let recorded = |(id, change): (&ChangeId, &MemberEvent)| RecordedChange {
             id: *id,
             ago_s: wall_s.saturating_sub(change.at_s),
@@ -86,20 +102,26 @@ impl MemberLog {
     }
 
     pub fn latest(&self) -> Option<ChangeId> {
-        self.0.last_key_value().map(|(id, _)| *id)
+        self.changes.last_key_value().map(|(id, _)| *id)
     }
 
     /// Returns whether the last change of this member's presence was that it left or was lost.
     pub fn is_away(&self, member: &str) -> bool {
-        let mut latest = self.0.values().rev().filter(|it| it.member == member);
-        latest.find(|it| is_presence(&it.event)).is_some_and(|it| it.event != BACK)
+        let mut latest = self.changes.values().rev().filter(|it| it.member == member);
+        let latest = latest.find(|it| is_presence(&it.event));
+        latest.map_or_else(|| self.lasts(member, member), |it| it.event != BACK)
+    }
+
+    /// Returns whether the log has forgotten the beginning of an absence or a failure, and not its end.
+    fn lasts(&self, member: &str, subject: &str) -> bool {
+        self.lasting.contains(&key(member, subject))
     }
 
     /// Returns a remark about each of these members that has lost its state directory in the last
     /// day. It gets its vote back within a second, so nothing else in the status would show that.
     pub fn new_disks(&self, wall_s: u64, members: &[model::Member]) -> Vec<String> {
         let remark = |member: &model::Member| {
-            let mut latest = self.0.values().rev().filter(|it| it.event == NEW_DISK);
+            let mut latest = self.changes.values().rev().filter(|it| it.event == NEW_DISK);
             let at_s = latest.find(|it| it.member == member.name)?.at_s;
             let vote = match (member.voter, member.returns_as) {
                 (true, _) if member.store.is_some() && !member.votes_now() => "",
@@ -118,16 +140,23 @@ impl MemberLog {
     /// Returns the changes for display, the newest first. Two leaders may have recorded the same.
     pub fn tell(&self) -> Vec<MemberEvent> {
         let mut known = BTreeMap::<&str, &str>::new();
-        let news = self.0.values().filter(|change| {
+        let news = self.changes.values().filter(|change| {
             let event = change.event.as_str();
-            let member = is_presence(event).then_some(change.member.as_str());
-            let subject = member.or_else(|| checks::subject(change));
-            subject.is_none_or(|subject| known.insert(subject, event) != Some(event))
+            subject(change).is_none_or(|subject| known.insert(subject, event) != Some(event))
         });
         let mut told: Vec<_> = news.cloned().collect();
         told.reverse();
         told
     }
+}
+
+/// Returns what a change begins or ends: the absence of a member, or the failure of a check.
+fn subject(change: &MemberEvent) -> Option<&str> {
+    is_presence(&change.event).then_some(change.member.as_str()).or_else(|| checks::subject(change))
+}
+
+fn key(member: &str, subject: &str) -> (String, String) {
+    (member.to_owned(), subject.to_owned())
 }
 
 fn is_presence(event: &str) -> bool {
@@ -211,6 +240,18 @@ mod tests {
     }
 
     #[test]
+    fn more_members_can_be_away_than_the_log_keeps() {
+        let names: Vec<_> = (0..2 * MOST_CHANGES).map(|number| format!("web-{number}")).collect();
+        let mut log = MemberLog::default();
+        for (event, is_away) in [(LOST, true), (BACK, false)] {
+            for name in &names {
+                log.record(1, presence(name, event));
+            }
+            assert!(names.iter().all(|name| log.is_away(name) == is_away), "{event}");
+        }
+    }
+
+    #[test]
     fn all_members_show_what_each_leader_has_recorded_and_nothing_twice() {
         let (mut alpha, mut beta) = (MemberLog::default(), MemberLog::default());
         alpha.record(1, presence("gamma", LEFT));
@@ -256,7 +297,7 @@ mod tests {
         for round in 0..200 {
             log.record(1, presence("beta", if round % 2 == 0 { LOST } else { BACK }));
         }
-        assert_eq!((log.0.len(), log.latest()), (MOST_CHANGES, Some((1, 200))));
+        assert_eq!((log.changes.len(), log.latest()), (MOST_CHANGES, Some((1, 200))));
         assert_eq!(texts(&log).last().map(String::as_str), Some("delta removed"));
     }
 

@@ -11,7 +11,7 @@ use super::MemberLog;
 use crate::elector::view::checks::outcome;
 
 /// The events of a check that fails, and of one that succeeds again.
-const ILL: &str = "ill";
+pub(super) const ILL: &str = "ill";
 const HEALTHY: &str = "healthy";
 
 /// A leader may record a failure only when the next boss acts already: a member reports its checks at
@@ -24,9 +24,10 @@ impl MemberLog {
         let all = members.iter().flat_map(|it| it.checks.iter().map(move |check| (it, check)));
         let news = all.filter_map(|(member, check)| {
             let name = name_of(check, member);
-            let mut changes = self.0.values().rev().filter(|it| it.member == member.name);
+            let mut changes = self.changes.values().rev().filter(|it| it.member == member.name);
             let latest = changes.find(|it| subject(it) == Some(name.as_str()));
-            let fails = latest.is_some_and(|it| it.event == ILL);
+            let fails =
+                latest.map_or_else(|| self.lasts(&member.name, &name), |it| it.event == ILL);
             let (event, outcome) = match check.state {
                 CheckState::Failing if !fails => (ILL, outcome(check)),
                 CheckState::Ok if fails => (HEALTHY, "succeeds again".to_owned()),
@@ -44,7 +45,7 @@ impl MemberLog {
         if member.hooks.is_none() {
             return Vec::new();
         }
-        let changes = self.0.values().filter(|it| it.member == member.name);
+        let changes = self.changes.values().filter(|it| it.member == member.name);
         let mut latest: BTreeMap<_, _> =
             changes.filter_map(|it| Some((subject(it)?, it.event.as_str()))).collect();
         for check in &member.checks {
@@ -75,7 +76,9 @@ impl MemberLog {
     /// this time.
     fn failed_check(&self, member: &str, at_s: u64) -> Option<String> {
         let mut failing = BTreeMap::new();
-        for (number, change) in self.0.values().enumerate().filter(|(_, it)| it.member == member) {
+        for (number, change) in
+            self.changes.values().enumerate().filter(|(_, it)| it.member == member)
+        {
             let Some(check) = subject(change) else { continue };
             if change.event == ILL && change.at_s <= at_s.saturating_add(RECORDED_WITHIN_S) {
                 failing.insert(check, (number, &change.text));
@@ -122,6 +125,16 @@ mod tests {
             said: Some("eth0 is down".to_owned()),
         };
         Member { name: name.to_owned(), checks: vec![check], ..status.members[0].clone() }
+    }
+
+    #[test]
+    fn more_checks_can_fail_than_the_log_keeps() {
+        let all = (0..100).map(|number| member(&format!("web-{number}"), CheckState::Failing));
+        let (all, mut log) = (all.collect::<Vec<_>>(), MemberLog::default());
+        for change in log.new_checks(1, &all) {
+            log.record(1, change);
+        }
+        assert_eq!(log.new_checks(2, &all), []);
     }
 
     fn record(log: &mut MemberLog, term: u64, at_s: u64, state: CheckState) {
