@@ -2,6 +2,7 @@
 //! the network, which a driver or the end of a container can hold for longer than the lease.
 
 use std::sync::Arc;
+use std::thread;
 
 use election::{Moment, Span};
 use tokio::sync::watch;
@@ -14,6 +15,7 @@ use crate::clock::now;
 const FRESH: Span = Span::from_millis(100);
 /// After this time the last list has to do.
 const PATIENCE: Span = Span::from_millis(200);
+const STACK: usize = 128 * 1024;
 
 pub(super) struct OwnAddresses {
     last: watch::Sender<Reading>,
@@ -42,10 +44,15 @@ impl OwnAddresses {
         });
         if begins {
             let (last, read) = (self.last.clone(), self.read);
-            tokio::task::spawn_blocking(move || {
+            let work = move || {
                 let found = read().into();
                 last.send_replace(Reading { list: found, at: Some(now()), is_running: false });
-            });
+            };
+            // Not a thread of tokio, which panics if the host allows no further one.
+            let thread = thread::Builder::new().name("addresses".to_owned()).stack_size(STACK);
+            if thread.spawn(work).is_err() {
+                self.last.send_modify(|last| last.is_running = false);
+            }
         }
         let mut last = self.last.subscribe();
         let has_one = last.borrow().at.is_some();

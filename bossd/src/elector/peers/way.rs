@@ -45,9 +45,9 @@ pub(in crate::elector) fn own_addresses() -> Vec<OwnEnd> {
 /// run. If the member does not answer, that address is also tried from time to time, because the
 /// member may be reached through another network.
 ///
-/// Without its listed address, the host may have chosen before the right network was there, such as a
-/// tunnel. If the route leads through another interface by now, the address of that one is tried from time
-/// to time, and kept if it works.
+/// The system may have chosen before the right network was there, such as a tunnel. If the route leads
+/// through another interface by now, the address of that one is tried from time to time, and kept if it
+/// works. A hook may have added it, so a host that has its listed address does this only after a while.
 pub(super) async fn source(shared: &PeerLayer, peer: &PeerState, to: SocketAddr) -> Option<IpAddr> {
     let settings = &shared.settings;
     if !settings.listen.ip().is_unspecified() {
@@ -71,7 +71,8 @@ pub(super) async fn source(shared: &PeerLayer, peer: &PeerState, to: SocketAddr)
         listed.into_iter().map(|address| address.ip()).find(|ip| can_reach(ip) && is_here(ip));
     let unanswered = peer.unanswered();
     let interface = |ip: Option<IpAddr>| here.iter().find(|own| Some(own.ip) == ip).map(device);
-    let moved = (own.is_none() && is_for_other_way(unanswered)).then(usual).flatten();
+    let is_due = is_for_other_way(unanswered) && (own.is_none() || unanswered >= LONG_SILENCE);
+    let moved = is_due.then(usual).flatten();
     let moved = moved.filter(|moved| interface(Some(*moved)) != interface(first));
     peer.try_source(moved);
     choose(to.ip(), own, moved.or(first), unanswered)
@@ -209,6 +210,8 @@ fn link_trouble(from: IpAddr, here: &[OwnEnd]) -> Option<String> {
 
 /// If the member does not answer, every third attempt uses the other address.
 const EVERY_OTHER_WAY: u32 = 3;
+/// This many attempts take about half a minute.
+const LONG_SILENCE: u32 = 15;
 
 #[cfg(test)]
 mod tests {
