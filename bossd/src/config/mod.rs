@@ -58,7 +58,7 @@ pub use file::place_of;
 pub use health::{CheckConfig, CheckKind};
 pub use keepalived::{InstanceOrGroup, KeepalivedConfig, KeepalivedSection};
 pub use keys::{SECTIONS, Scope, Section};
-pub use places::{file_of_instance, instance_of};
+pub use places::{file_of_instance, instance_of, usual_run_directory};
 pub use report::{present_members, report};
 pub use script::Script;
 pub use server::CONTROL_SOCKET;

@@ -27,6 +27,11 @@ impl DefaultDirectories {
     }
 }
 
+/// Returns the run directory of the bossd with this cluster.toml, unless its files name another one.
+pub fn usual_run_directory(file: &Path) -> Option<PathBuf> {
+    Some(DefaultDirectories::of(std::path::absolute(file).ok()?.parent()?).run.into())
+}
+
 /// Returns the cluster.toml of the instance that `bossd@NAME.service` runs. `/etc/boss/NAME.toml`,
 /// if it exists, is from an earlier version, and names all its directories itself. An empty name
 /// stands for the first cluster: a drop-in with `--instance=%i` is for `bossd.service` too.

@@ -20,6 +20,8 @@ use super::periodic_check::PeriodicCheck;
 use super::record::Record;
 use super::record::remembered;
 use super::recovery::own_claim;
+use super::transition::addresses::removed_by;
+use crate::clock;
 use crate::config::Config;
 use crate::ipc::marker::MarkerFile;
 use crate::sysexits;
@@ -30,6 +32,8 @@ const EVERY: Span = Span::from_millis(500);
 /// How often the command checks for the answer, and the pause between two checks.
 const LOOKS: u32 = 100;
 const BETWEEN_LOOKS: Duration = Duration::from_millis(50);
+/// How long the kernel may take to remove the virtual addresses.
+const TO_REMOVE: Span = Span::from_secs(5);
 
 /// The operator's declaration.
 #[derive(Debug, Serialize, Deserialize)]
@@ -146,7 +150,9 @@ fn remove_addresses(config: &Config, epoch: Epoch) -> io::Result<()> {
     let record = Record::of_addresses(&config.node.record_directory()).read();
     let (network, _news) = Network::new(false);
     network.clean_up(record.iter().filter_map(|line| line.parse().ok()).collect(), true)?;
-    network.remove(epoch).blocking_recv().map_err(io::Error::other)?.map_err(io::Error::other)
+    let limit = clock::now().plus(TO_REMOVE);
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    runtime.block_on(removed_by(&network, epoch, limit)).map_err(io::Error::other)
 }
 
 /// Tells the running bossd, which accepts it if its demote has failed.

@@ -66,18 +66,19 @@ impl Environment {
         effects: Effects,
     ) -> Result<Self, ExecutorError> {
         let host_name = config::host_name().map_err(system("reading the host's name"))?;
-        let SavedConfig { sources, host_name } = if is_clean_up {
+        let files = if is_clean_up {
             remembered::kept(path, &host_name)?
         } else {
-            SavedConfig { sources: with_own_address(config::read(path)?, &host_name), host_name }
+            SavedConfig::of(with_own_address(config::read(path)?, &host_name), &host_name)
         };
         // A clean-up demotes with the rights that it has. If it cannot reboot, the escalation fails.
         let may_reboot = is_clean_up || effects == Effects::None || sys::may_reboot();
         let config = if is_clean_up {
-            config::parse_kept(&sources, &host_name)?
+            files.parse()?
         } else {
-            config::parse_to_act(&sources, &host_name, may_reboot)?
+            config::parse_to_act(&files.sources, &files.host_name, may_reboot)?
         };
+        let SavedConfig { sources, host_name, .. } = files;
         let config = if effects == Effects::None { config.in_shadow() } else { config };
         logging::init(config.log.level);
         if config.node.shadow && !is_clean_up {

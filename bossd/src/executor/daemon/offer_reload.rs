@@ -262,7 +262,7 @@ impl Daemon {
         {
             let directory = self.environment.config.node.run_directory.clone();
             let (sources, host_name) = (sources.clone(), self.environment.host_name.clone());
-            self.records.write(move || remembered::keep_reloaded(&directory, &sources, &host_name));
+            self.records.write(move || remembered::keep(&directory, &sources, &host_name));
         }
     }
 

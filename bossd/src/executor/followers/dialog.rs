@@ -16,8 +16,8 @@ pub(super) struct Dialog {
     patience: Duration,
     /// The orders that were not answered yet.
     orders: Vec<StopOrder>,
-    /// The units of the orders that have failed. systemd may not have got them.
-    failed_orders: Vec<Vec<String>>,
+    /// The orders that have failed. systemd may not have got them.
+    failed_orders: Vec<(Vec<String>, How)>,
     /// The units of the last order that comes before all starts.
     first: Vec<String>,
     /// An order has succeeded.
@@ -38,9 +38,13 @@ pub(super) struct Dialog {
     error: Option<String>,
 }
 
+/// The call that gives an order.
+type How = fn(&Systemctl, &[&str]) -> Result<(), String>;
+
 #[derive(Debug)]
 struct StopOrder {
     units: Vec<String>,
+    how: How,
     result: Receiver<Result<(), String>>,
 }
 
@@ -84,11 +88,11 @@ impl Dialog {
         }
     }
 
-    fn order(&mut self, units: Vec<String>, how: fn(&Systemctl, &[&str]) -> Result<(), String>) {
+    fn order(&mut self, units: Vec<String>, how: How) {
         let (systemd, given) = (self.systemd.clone(), units.clone());
         let result =
             on_thread(move || how(&systemd, &given.iter().map(String::as_str).collect::<Vec<_>>()));
-        self.orders.push(StopOrder { units, result });
+        self.orders.push(StopOrder { units, how, result });
         self.ordered = Instant::now();
     }
 
@@ -151,14 +155,14 @@ impl Dialog {
                 Some(Ok(())) => self.has_taken = true,
                 Some(Err(why)) => {
                     self.failed(why);
-                    self.failed_orders.push(order.units);
+                    self.failed_orders.push((order.units, order.how));
                 }
             }
         }
         if self.is_silent() && self.ordered.elapsed() >= BETWEEN_TRIES {
-            for units in std::mem::take(&mut self.failed_orders) {
+            for (units, how) in std::mem::take(&mut self.failed_orders) {
                 self.has_repeated = true;
-                self.stop(units);
+                self.order(units, how);
             }
         }
     }
@@ -248,7 +252,7 @@ mod tests {
         // Its thread has not started systemctl yet. If this process ended now, the order would be
         // lost.
         let (_thread, result) = mpsc::channel();
-        dialog.orders.push(StopOrder { units: Vec::new(), result });
+        dialog.orders.push(StopOrder { units: Vec::new(), how: Systemctl::stop, result });
         assert!(!dialog.is_settled() && !dialog.has_orders());
         dialog.orders.clear();
         assert!(dialog.is_settled());

@@ -43,6 +43,8 @@ pub(super) struct Holder {
     /// What bossd has set and not yet removed, each with the last attempt to remove it if that has
     /// failed.
     ours: BTreeMap<Spot, Option<KernelRefusal>>,
+    /// The last [`KernelStep::Set`] is for an address that was among them before.
+    sets_again: bool,
     /// What an earlier run may have left, until it was looked for.
     left: Option<LeftAddresses>,
     /// `None` while the addresses must not be set.
@@ -117,6 +119,7 @@ impl Holder {
             list_at: Some(Moment::default()),
             unlisted: None,
             ours: BTreeMap::new(),
+            sets_again: false,
             left: None,
             reign: None,
             permit: Moment::default(),
@@ -215,8 +218,6 @@ impl Holder {
         }
         self.is_asking = false;
         self.addresses.iter_mut().for_each(BossAddress::end);
-        // During the reign they could not move.
-        self.find_places();
         // What could not be removed is tried again.
         self.ours.values_mut().for_each(|failed| *failed = None);
     }
@@ -238,7 +239,7 @@ impl Holder {
         }
         if let Some((spot, options)) = self.next_to_set(now) {
             // Even if the answer is lost.
-            self.ours.insert(spot, None);
+            self.sets_again = self.ours.insert(spot, None).is_some();
             return Some(KernelStep::Set(spot, options));
         }
         self.answer_sets(now);

@@ -41,23 +41,36 @@ pub(crate) struct SavedConfig {
     /// not write it.
     #[serde(default)]
     pub(crate) host_name: String,
+    /// The one in use. After a reload the files may name another run directory, which applies only
+    /// after a restart. Older versions did not write it.
+    #[serde(default)]
+    run_directory: Option<PathBuf>,
+}
+
+impl SavedConfig {
+    /// For files that no daemon has saved.
+    pub(crate) fn of(sources: Sources, host_name: &str) -> Self {
+        Self { sources, host_name: host_name.to_owned(), run_directory: None }
+    }
+
+    /// Returns the configuration for a clean-up.
+    pub(crate) fn parse(&self) -> Result<Config, ConfigError> {
+        let mut config = config::parse_kept(&self.sources, &self.host_name)?;
+        if let Some(directory) = &self.run_directory {
+            config.node.run_directory.clone_from(directory);
+        }
+        Ok(config)
+    }
 }
 
 /// Saves the configuration of this daemon. Without fsync, because a reboot empties the run
 /// directory.
 pub(crate) fn keep(run_directory: &Path, sources: &Sources, host_name: &str) {
-    let kept = SavedConfig { sources: sources.clone(), host_name: host_name.to_owned() };
+    let kept = SavedConfig::of(sources.clone(), host_name);
+    let kept = SavedConfig { run_directory: Some(run_directory.to_owned()), ..kept };
     if let Err(error) = write(run_directory, &kept) {
         let path = run_directory.join(FILE);
         warn!("{}: {error}: a clean-up would use the files as they are then", path.display());
-    }
-}
-
-/// The same after a reload. Files that name another run directory apply only after a restart, and would
-/// lead a clean-up there.
-pub(crate) fn keep_reloaded(run_directory: &Path, sources: &Sources, host_name: &str) {
-    if NodeBasics::of(sources, host_name).is_none_or(|me| me.run_directory == run_directory) {
-        keep(run_directory, sources, host_name);
     }
 }
 
@@ -74,8 +87,9 @@ fn write(run_directory: &Path, kept: &SavedConfig) -> io::Result<()> {
 /// environment names.
 pub(crate) fn kept(path: &Path, host_name: &str) -> Result<SavedConfig, ConfigError> {
     // The present files may name another run directory.
-    let has_acted = given_run_directory().filter(|directory| may_stand(directory));
-    if let Some(kept) = has_acted.and_then(|directory| load(&directory, path, host_name)) {
+    let earlier = given_run_directory().into_iter().chain(config::usual_run_directory(path));
+    let mut has_acted = earlier.filter(|directory| may_stand(directory));
+    if let Some(kept) = has_acted.find_map(|directory| load(&directory, path, host_name)) {
         return Ok(kept);
     }
     let given = || given_run_directory().unwrap_or_else(|| USUAL_RUN_DIRECTORY.into());
@@ -100,14 +114,13 @@ pub(crate) fn kept(path: &Path, host_name: &str) -> Result<SavedConfig, ConfigEr
             None => Some(UNKNOWN_ADDRESS.to_owned()),
         };
     }
-    Ok(SavedConfig { sources, host_name: host_name.to_owned() })
+    Ok(SavedConfig::of(sources, host_name))
 }
 
 /// Returns the same, checked.
 pub(crate) fn configuration(path: &Path) -> Result<Config, ConfigError> {
     let host_name = config::host_name().unwrap_or_default();
-    let SavedConfig { sources, host_name } = kept(path, &host_name)?;
-    config::parse_kept(&sources, &host_name)
+    kept(path, &host_name)?.parse()
 }
 
 /// X5: returns whether an earlier run may have left hooks promoted under a configuration or a host
@@ -116,10 +129,13 @@ pub(crate) fn has_left_other(path: &Path) -> bool {
     let Ok(host_name) = config::host_name() else { return false };
     let Ok(kept) = kept(path, &host_name) else { return false };
     let Ok(sources) = config::read(path) else { return false };
-    let Ok(config) = config::parse_kept(&kept.sources, &kept.host_name) else { return false };
+    let Ok(config) = kept.parse() else { return false };
     // No hook depends on the member's own address.
     let sources = Sources { own_address: kept.sources.own_address.clone(), ..sources };
-    may_stand(&config.node.record_directory()) && kept != SavedConfig { sources, host_name }
+    let present = NodeBasics::of(&sources, &host_name).map(|me| me.run_directory);
+    let is_same = (kept.sources, kept.host_name) == (sources, host_name)
+        && present.as_ref() == Some(&config.node.run_directory);
+    may_stand(&config.node.record_directory()) && !is_same
 }
 
 /// Returns whether the marker in this directory says that hooks may be promoted.
@@ -132,7 +148,7 @@ fn may_stand(directory: &Path) -> bool {
 pub(crate) fn can_demote_what_is_left(path: &Path) -> bool {
     let Ok(host_name) = config::host_name() else { return false };
     let Ok(kept) = kept(path, &host_name) else { return false };
-    let Ok(earlier) = config::parse_kept(&kept.sources, &kept.host_name) else { return false };
+    let Ok(earlier) = kept.parse() else { return false };
     let present = config::read(path)
         .and_then(|sources| config::parse(&with_own_address(sources, &host_name), &host_name));
     let has_record = Record::of_hooks(&earlier.node.record_directory()).known().is_some();
@@ -164,7 +180,7 @@ fn load(run_directory: &Path, path: &Path, host_name: &str) -> Option<SavedConfi
     }
     let same_name = kept.sources.cluster.path.file_name() == path.file_name();
     let same_place = std::path::absolute(path).ok()?.parent() == Some(&*kept.sources.directory);
-    let config = config::parse_kept(&kept.sources, &kept.host_name).ok()?;
+    let config = kept.parse().ok()?;
     let is_its_own = config.node.run_directory == run_directory;
     (same_name && same_place && is_its_own).then_some(kept)
 }
@@ -197,9 +213,10 @@ mod tests {
         let home = tempfile::tempdir().expect("a directory");
         let path = files(home.path(), "one");
         let sources = config::read(&path).expect("it is there");
-        let ran_with = SavedConfig { sources: sources.clone(), host_name: "alpha".to_owned() };
         // No daemon has run yet.
-        assert_eq!(kept(&path, "alpha").as_ref(), Ok(&ran_with));
+        assert_eq!(kept(&path, "alpha"), Ok(SavedConfig::of(sources.clone(), "alpha")));
+        let run_directory = Some(home.path().join("run"));
+        let ran_with = SavedConfig { run_directory, ..SavedConfig::of(sources.clone(), "alpha") };
         keep(&home.path().join("run"), &sources, "alpha");
         files(home.path(), "two");
         assert_eq!(kept(&path, "alpha").as_ref(), Ok(&ran_with));
@@ -207,6 +224,18 @@ mod tests {
         assert!(load(&home.path().join("run"), &home.path().join("other.toml"), "alpha").is_none());
         fs::write(home.path().join("run").join(FILE), "{}").expect("writable");
         assert_ne!(kept(&path, "alpha").as_ref(), Ok(&ran_with));
+    }
+
+    #[test]
+    fn a_reload_that_names_another_run_directory_is_found_in_the_one_in_use() {
+        let home = tempfile::tempdir().expect("a directory");
+        let path = files(home.path(), "two");
+        let in_use = home.path().join("in-use");
+        fs::create_dir(&in_use).expect("a directory");
+        keep(&in_use, &config::read(&path).expect("it is there"), "alpha");
+        let config = load(&in_use, &path, "alpha").expect("it was kept").parse().expect("valid");
+        assert_eq!(config.node.run_directory, in_use);
+        assert!(config.hooks.directory.ends_with("two"));
     }
 
     #[test]

@@ -53,7 +53,7 @@ impl Holder {
             let Spot { interface, address } = spot;
             let (is_ours, is_secondary) = (true, false);
             self.found.push(FoundAddress { interface, address, is_ours, is_secondary });
-        } else if result != Err(NO_ANSWER) && !self.has(spot) {
+        } else if result != Err(NO_ANSWER) && !(self.sets_again && self.has(spot)) {
             // One that was only to get other options is still there.
             self.ours.remove(&spot);
         }

@@ -116,7 +116,19 @@ fn addresses_without_an_interface_follow_the_own_address_after_a_demote() {
     host.go();
     assert_eq!(host.status("192.0.2.10/32").interface, "eth0", "not while it is boss");
     assert_eq!(host.remove(3), Ok(()));
+    host.holder.news(host.now);
     assert_eq!(host.status("192.0.2.10/32").interface, "eth1");
+}
+
+#[test]
+fn a_refused_address_that_another_program_has_set_does_not_fail_the_demote() {
+    let mut host = Host::with(ALONE);
+    host.has("192.0.2.10/32", false);
+    host.holder.handle_loss(host.now);
+    host.refuses = Some(Errno::EPERM);
+    let places = host.prepare().expect("eth0 exists");
+    assert!(host.set(3, places).is_err());
+    assert_eq!(host.remove(3), Ok(()));
 }
 
 #[test]

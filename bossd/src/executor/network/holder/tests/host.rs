@@ -133,6 +133,9 @@ impl Host {
 
     fn change(&mut self, spot: Spot, what: &str) -> Result<(), Errno> {
         self.refuses.map_or(Ok(()), Err)?;
+        if self.interfaces.iter().all(|interface| interface.number != spot.interface) {
+            return Err(Errno::ENODEV);
+        }
         // The kernel leaves the prefix of an IPv6 address as it is.
         let is_other = |found: &FoundAddress| {
             let (found, wanted) = (found.address, spot.address);
