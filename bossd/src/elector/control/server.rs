@@ -352,12 +352,17 @@ impl Connection {
     }
 
     async fn send(&mut self, reply: &Reply) -> Result<(), ConnectionEnd> {
-        let bytes = varlink::encode(reply, MAX_REPLY).or_else(|_| {
-            let refusal = Refusal::new(RefusalKind::Refused, TOO_LONG);
-            varlink::encode(&Reply::from(Fault::from(refusal)), MAX_REPLY)
-        })?;
+        let (bytes, too_long) = match varlink::encode(reply, MAX_REPLY) {
+            Ok(bytes) => (bytes, None),
+            Err(error) => {
+                let refusal = Refusal::new(RefusalKind::Refused, TOO_LONG);
+                (varlink::encode(&Reply::from(Fault::from(refusal)), MAX_REPLY)?, Some(error))
+            }
+        };
         let written = self.stream.write_all(&bytes);
-        Ok(within(&self.alarm, self.shared.limits.stall, written).await??)
+        within(&self.alarm, self.shared.limits.stall, written).await??;
+        // A stream must not go on after its error.
+        too_long.map_or(Ok(()), |error| Err(error.into()))
     }
 }
 

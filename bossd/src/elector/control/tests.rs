@@ -209,6 +209,16 @@ fn a_reader_gets_the_status_as_it_is_now_with_a_verdict() {
 }
 
 #[test]
+fn a_status_that_is_too_long_is_refused_with_the_reason() {
+    let bed = Bed::new(reader(), ControlLimits::default());
+    let mut long = picture(1);
+    long.status_mut().notes.push("n".repeat(MAX_REPLY));
+    bed.pictures.send_replace(Arc::new(long));
+    let why = bed.client().status().expect_err("no client would accept it").to_string();
+    assert!(why.contains("longer than 1 MB"), "{why}");
+}
+
+#[test]
 fn a_reload_is_answered_when_it_is_done_or_at_once_and_is_not_for_readers() {
     let mut bed = Bed::new(owner(), ControlLimits::default());
     assert_eq!(bed.client().reload(false).expect("handed on"), Value::Null);

@@ -71,7 +71,9 @@ pub(super) async fn source(shared: &PeerLayer, peer: &PeerState, to: SocketAddr)
         listed.into_iter().map(|address| address.ip()).find(|ip| can_reach(ip) && is_here(ip));
     let unanswered = peer.unanswered();
     let interface = |ip: Option<IpAddr>| here.iter().find(|own| Some(own.ip) == ip).map(device);
-    let is_due = is_for_other_way(unanswered) && (own.is_none() || unanswered >= LONG_SILENCE);
+    // With an own address, these are the only attempts for the first one too, so the two take turns.
+    let has_turn = own.is_none() || unanswered >= LONG_SILENCE && unanswered.is_multiple_of(2);
+    let is_due = has_turn && is_for_other_way(unanswered);
     let moved = is_due.then(usual).flatten();
     let moved = moved.filter(|moved| interface(Some(*moved)) != interface(first));
     peer.try_source(moved);

@@ -63,9 +63,6 @@ impl MemberLog {
     }
 
     pub(super) fn add(&mut self, id: ChangeId, change: MemberEvent) {
-        if change.event == REMOVED {
-            Arc::make_mut(&mut self.lasting).retain(|(member, _)| *member != change.member);
-        }
         let changes = Arc::make_mut(&mut self.changes);
         changes.insert(id, change);
         while changes.len() > MOST_CHANGES {
@@ -77,6 +74,9 @@ impl MemberLog {
             let oldest = changes.iter().find(|(_, it)| counts.get(&*it.member) == Some(&most));
             let Some(oldest) = oldest.map(|(id, _)| *id) else { return };
             let Some(forgotten) = changes.remove(&oldest) else { return };
+            if forgotten.event == REMOVED {
+                Arc::make_mut(&mut self.lasting).retain(|(member, _)| *member != forgotten.member);
+            }
             let Some(subject) = subject(&forgotten) else { continue };
             let (lasting, key) =
                 (Arc::make_mut(&mut self.lasting), key(&forgotten.member, subject));

@@ -218,6 +218,8 @@ impl Holder {
         }
         self.is_asking = false;
         self.addresses.iter_mut().for_each(BossAddress::end);
+        // During the reign they could not move to another interface. The list follows the removals.
+        self.list_at = Some(Moment::default());
         // What could not be removed is tried again.
         self.ours.values_mut().for_each(|failed| *failed = None);
     }

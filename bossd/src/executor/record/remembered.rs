@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use tracing::warn;
 
 use super::Record;
-use crate::config::{self, Config, ConfigError, NodeBasics, Sources};
+use crate::config::{self, CONTROL_SOCKET, Config, ConfigError, NodeBasics, Sources};
 use crate::ipc::marker::MarkerFile;
 use crate::state::directory::own_entry;
 use crate::state::own_address::with_own_address;
@@ -57,7 +57,10 @@ impl SavedConfig {
     pub(crate) fn parse(&self) -> Result<Config, ConfigError> {
         let mut config = config::parse_kept(&self.sources, &self.host_name)?;
         if let Some(directory) = &self.run_directory {
-            config.node.run_directory.clone_from(directory);
+            let named = std::mem::replace(&mut config.node.run_directory, directory.clone());
+            if config.control.socket == named.join(CONTROL_SOCKET) {
+                config.control.socket = directory.join(CONTROL_SOCKET);
+            }
         }
         Ok(config)
     }
@@ -235,6 +238,7 @@ mod tests {
         keep(&in_use, &config::read(&path).expect("it is there"), "alpha");
         let config = load(&in_use, &path, "alpha").expect("it was kept").parse().expect("valid");
         assert_eq!(config.node.run_directory, in_use);
+        assert!(config.control.socket.starts_with(&in_use));
         assert!(config.hooks.directory.ends_with("two"));
     }
 

@@ -122,7 +122,7 @@ impl<'s> UrgentStop<'s> {
             self.take_killable();
             // Not sooner: this order overtakes the question, and systemd may forget what it has stopped.
             let is_busy = self.systemd.is_silent() && self.knows_all();
-            if is_busy || self.systemd.is_silent() && Instant::now() >= self.half_time {
+            if is_busy {
                 let target = [self.stop.target.to_owned()];
                 self.systemd.stop_first([&target, &*self.stop.followers.units()].concat());
             }

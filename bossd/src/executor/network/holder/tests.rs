@@ -116,7 +116,6 @@ fn addresses_without_an_interface_follow_the_own_address_after_a_demote() {
     host.go();
     assert_eq!(host.status("192.0.2.10/32").interface, "eth0", "not while it is boss");
     assert_eq!(host.remove(3), Ok(()));
-    host.holder.news(host.now);
     assert_eq!(host.status("192.0.2.10/32").interface, "eth1");
 }
 
