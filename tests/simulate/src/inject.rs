@@ -375,7 +375,11 @@ impl World {
                 let Some(kind) = self.unborn.members.find(&node).map(|member| member.kind) else {
                     return;
                 };
-                self.command(leader, Command::Member(MemberChange::SetKind { node, kind }))
+                let change = MemberChange::SetKind { node, kind };
+                if !self.goes_on_after(Some(leader), &change) {
+                    return;
+                }
+                self.command(leader, Command::Member(change))
             }
             Fault::OneWay => return self.heal_cut(host, other),
             Fault::FreezeElector => return self.thaw_elector(host),

@@ -47,7 +47,7 @@ impl CutOff {
         }
     }
 
-    /// The node replies to a leader, with `cut_off` set or not.
+    /// The node accepts a heartbeat, with `cut_off` set or not.
     pub(super) fn says(&self, host: HostId, now: Moment, cut_off: bool) -> Verdict {
         match &self.lost[host] {
             Some(lost) if !cut_off && !lost.at.plus(self.said).over_when_either(now) => {

@@ -199,7 +199,8 @@ impl Oracle {
             }
             Message::HeartbeatReply { seq, facts, .. } => {
                 self.count(Rule::A1, seq.is_some());
-                if !waited {
+                // A leader reads this fact only from a reply that accepts its heartbeat.
+                if seq.is_some() && !waited {
                     let at = hosts[from].clock.read(now);
                     self.take(self.cut_off.says(from, at, facts.cut_off));
                 }
