@@ -19,6 +19,7 @@ use std::thread;
 
 use serde::{Deserialize, Serialize};
 
+use self::neighbours::Links;
 use super::directory::{Hook, HookKind};
 use super::trust;
 
@@ -58,6 +59,8 @@ struct Memory {
     is_checking: Arc<AtomicBool>,
     /// The promoted file, if there is no copy.
     file: Option<Arc<OpenFile>>,
+    /// Shared with the other hooks of its promote, whose copies may be in the same directory.
+    links: Links,
 }
 
 #[derive(Debug)]
@@ -87,7 +90,7 @@ pub fn keep(run_directory: &Path, hooks: &[Hook]) -> Result<Vec<Hook>, String> {
     fs::DirBuilder::new().mode(OWN).create(&new).map_err(in_words)?;
     let (mut room, mut index) = (MOST_IN_ALL, Vec::<IndexEntry>::new());
     let mut all = hooks.to_vec();
-    let mut directories = Vec::new();
+    let (mut directories, links) = (Vec::new(), Links::default());
     for hook in all.iter_mut().filter(|hook| !matches!(hook.kind, HookKind::Target(_))) {
         let path = hook.script().to_owned();
         // The configuration may name one script for several states.
@@ -96,7 +99,7 @@ pub fn keep(run_directory: &Path, hooks: &[Hook]) -> Result<Vec<Hook>, String> {
             continue;
         }
         let (file, identity, text) = read(&path, room.min(MOST))?;
-        let mut memory = Memory::default();
+        let mut memory = Memory { links: links.clone(), ..Memory::default() };
         let interpreter = text.as_deref().map(start::interpreter).unwrap_or_default();
         let copy = if let Some(text) = text {
             room = room.saturating_sub(identity.size);
@@ -114,13 +117,27 @@ pub fn keep(run_directory: &Path, hooks: &[Hook]) -> Result<Vec<Hook>, String> {
     }
     for IndexEntry { path, kept, .. } in &index {
         if let Some(place) = kept.copy.as_ref().and_then(|copy| copy.strip_prefix(&home).ok()) {
-            neighbours::show(path, &new.join(place));
+            links.show(path, &new.join(place));
         }
     }
     let index = serde_json::to_vec(&index).map_err(|error| in_words(error.into()))?;
     write(&new.join(INDEX), &index).map_err(in_words)?;
     remove(&home).and_then(|()| fs::rename(&new, &home)).map_err(in_words)?;
     Ok(all)
+}
+
+/// Links the present neighbours of these hooks next to their copies. A promote may have left a file
+/// there that its demote looks for.
+pub fn show_neighbours(hooks: &[Hook]) {
+    let mut shown = Vec::new();
+    for hook in hooks {
+        let Some(kept) = hook.kept.as_ref().filter(|kept| kept.copy.is_some()) else { continue };
+        let script = hook.script();
+        if !shown.contains(&script.parent()) || script.is_symlink() {
+            shown.push(script.parent());
+            kept.show_neighbours(script);
+        }
+    }
 }
 
 /// Removes the copies when nothing is active any more.
@@ -197,8 +214,13 @@ impl Kept {
     /// Links the present neighbours of the hook next to its copy.
     pub(crate) fn show_neighbours(&self, path: &Path) {
         if let Some(copy) = &self.copy {
-            neighbours::show(path, copy);
+            self.memory.links.show(path, copy);
         }
+    }
+
+    /// Returns a number that grows with each link next to the copy. This does not wait for a disk.
+    pub(crate) fn links_made(&self) -> u64 {
+        self.memory.links.made()
     }
 
     /// Checks the file, unless an earlier check still waits for the disk.
@@ -288,6 +310,7 @@ fn write(path: &Path, text: &[u8]) -> io::Result<()> {
 }
 
 fn remove(directory: &Path) -> io::Result<()> {
+    let _alone = neighbours::alone();
     match fs::remove_dir_all(directory) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
         _ => Ok(()),
@@ -297,7 +320,12 @@ fn remove(directory: &Path) -> io::Result<()> {
 /// Returns no entries if nothing was kept, or if another version wrote the index.
 fn entries(run_directory: &Path) -> Vec<IndexEntry> {
     let index = fs::read(run_directory.join(HOME).join(INDEX)).unwrap_or_default();
-    serde_json::from_slice(&index).unwrap_or_default()
+    let mut entries: Vec<IndexEntry> = serde_json::from_slice(&index).unwrap_or_default();
+    let links = Links::default();
+    for entry in &mut entries {
+        entry.kept.memory.links = links.clone();
+    }
+    entries
 }
 
 fn file_name(path: &Path) -> String {

@@ -1,14 +1,17 @@
 //! Finds the file to start for a call: the hook's own file, if it can be trusted. For a promoted
 //! hook this is the file if it is unchanged, or else the saved copy, which has the same name and
 //! neighbouring files. A file that was too large for a copy is still open. A demote does not wait
-//! for a disk to find out.
+//! for a disk to find out. It runs the copy, and runs it again if that has missed a file ([`Doubt`]).
 
 use std::path::{Path, PathBuf};
 
 use election::Span;
+use tokio::sync::oneshot;
+use tokio::task::JoinHandle;
 
 use crate::clock;
 use crate::hooks::directory::Hook;
+use crate::hooks::kept::Kept;
 use crate::hooks::kept::now::Now;
 use crate::hooks::plan::{Call, HookEvent};
 use crate::hooks::{startable, trust};
@@ -53,26 +56,66 @@ impl HookProgram {
     }
 }
 
+/// A copy that a demote runs, while the check of the hook may still link files next to it. A hook that
+/// does not find its pid file takes its job for ended, so its success counts only if no link was missing.
+#[derive(Debug)]
+pub(super) struct Doubt {
+    kept: Kept,
+    /// The links that the copy finds for certain.
+    links: u64,
+    check: JoinHandle<()>,
+    patience: Span,
+}
+
+impl Doubt {
+    /// Waits a moment for the check. It has had the whole time of the hook, so if it does not end
+    /// now, the disk does not answer.
+    pub(super) async fn wait(&mut self) {
+        if !self.check.is_finished() {
+            tokio::select! {
+                _ = &mut self.check => {}
+                _ = clock::pause(self.patience) => {}
+            }
+        }
+    }
+
+    /// Returns whether a file was linked next to the copy since it was chosen, or since the last call.
+    pub(super) fn take_new_links(&mut self) -> bool {
+        let links = self.kept.links_made();
+        std::mem::replace(&mut self.links, links) != links
+    }
+}
+
 /// Returns the program for a call, or why it is missing.
-pub(super) async fn find(call: &Call) -> Result<HookProgram, String> {
+pub(super) async fn find(call: &Call) -> Result<(HookProgram, Option<Doubt>), String> {
     let (hook, event) = (call.hook.clone(), call.event);
-    let copy = copy_of(&hook);
     // How long the check may take: a small part of the hook's time.
     let patience = Span::from_millis(call.facts.deadline_ms).part(8);
     let patience = patience.max(LEAST_PATIENCE).min(MOST_PATIENCE);
-    let looked = tokio::task::spawn_blocking(move || choose(&hook, event));
-    let look = async { looked.await.unwrap_or_else(|error| Err(error.to_string())) };
-    match copy {
-        // A promote waits for its disk: if that does not answer, another node can become boss.
-        Some(copy) if event != HookEvent::Promote => tokio::select! {
-            // Biased, so that on a busy host a result that is available is used even if the time is
-            // over.
-            biased;
-            found = look => found,
-            _ = clock::pause(patience) => Ok(copy),
-        },
-        _ => look.await,
-    }
+    let (answer, mut answered) = oneshot::channel();
+    let check = tokio::task::spawn_blocking(move || {
+        // If the answer is late, the copy runs in place of the hook's own file.
+        if let (Err(Ok(program)), Some(kept)) = (answer.send(choose(&hook, event)), &hook.kept)
+            && program == HookProgram::own(&hook)
+        {
+            kept.show_neighbours(hook.script());
+        }
+    });
+    // A promote waits for its disk: if that does not answer, another node can become boss.
+    let Some(copy) = copy_of(&call.hook).filter(|_| event != HookEvent::Promote) else {
+        return Ok((answered.await.map_err(|_| NO_CHECK)??, None));
+    };
+    let program = tokio::select! {
+        found = &mut answered => found.map_err(|_| NO_CHECK)??,
+        _ = clock::pause(patience) => {
+            // On a busy host, a result that is available is used even if the time is over.
+            answered.close();
+            answered.try_recv().unwrap_or_else(|_| Ok(copy.clone()))?
+        }
+    };
+    let kept = call.hook.kept.clone().filter(|_| event == HookEvent::Demote && program == copy);
+    let doubt = kept.map(|kept| Doubt { links: kept.links_made(), kept, check, patience });
+    Ok((program, doubt))
 }
 
 /// Checks the file again right before it runs as root, because the directory was read some time
@@ -131,6 +174,7 @@ fn copy_of(hook: &Hook) -> Option<HookProgram> {
     Some(HookProgram::with(hook, file, true))
 }
 
+const NO_CHECK: &str = "the check of its file has ended without a result";
 /// On a busy host a thread needs this long to start.
 const LEAST_PATIENCE: Span = Span::from_millis(5);
 /// A disk that works answers within this time.

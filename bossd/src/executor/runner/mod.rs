@@ -23,8 +23,12 @@ pub mod systemd;
 pub mod tree;
 pub mod unit_name;
 
+use std::cell::OnceCell;
+use std::pin::Pin;
+
 use election::Span;
 
+use self::hook_program::{Doubt, HookProgram};
 use self::output::LastLines;
 use self::processes::HookProcesses;
 use self::survivors::Survivors;
@@ -125,14 +129,9 @@ impl Runner {
             found = hook_program::find(call) => found.map_err(HookOutcome::NotStarted),
         };
         let last_lines = LastLines::default();
-        let (outcome, left) = match (found, self) {
-            (Err(outcome), _) => (outcome, Vec::new()),
-            (Ok(program), Self::Direct(direct)) => {
-                direct.run_to_end(call, &program, may_begin, cut, &last_lines).await
-            }
-            (Ok(program), Self::Systemd(systemd)) => {
-                systemd.run_to_end(call, &program, may_begin, cut, &last_lines).await
-            }
+        let (outcome, left) = match found {
+            Err(outcome) => (outcome, Vec::new()),
+            Ok(found) => self.run_found(call, found, may_begin, cut, &last_lines).await,
         };
         // A hook has not failed if systemd did not start its unit.
         let was_called =
@@ -146,5 +145,61 @@ impl Runner {
         let (hook, event, urgent) = (call.hook.name.clone(), call.event, call.facts.urgent);
         let (took, said) = (begun.elapsed(now()), last_lines.take());
         Step { hook, event, urgent, outcome, took, left, said }
+    }
+
+    /// Runs the program, and again if it is a copy that has succeeded without some of its files.
+    async fn run_found(
+        &self,
+        call: &Call,
+        (program, mut doubt): (HookProgram, Option<Doubt>),
+        may_begin: &mut dyn FnMut() -> bool,
+        cut: impl Future<Output = Cut>,
+        last_lines: &LastLines,
+    ) -> (HookOutcome, Vec<i32>) {
+        // A hook in a unit can succeed although `cut` has ended, which must not be awaited again.
+        let was_cut = OnceCell::new();
+        let mut cut = std::pin::pin!(async {
+            let why = cut.await;
+            was_cut.get_or_init(|| why).clone()
+        });
+        let mut left = Vec::new();
+        loop {
+            let (outcome, more) =
+                self.run_to_end(call, &program, may_begin, cut.as_mut(), last_lines).await;
+            left.extend(more);
+            let Some(doubt) = doubt.as_mut().filter(|_| outcome.is_done()) else {
+                return (outcome, left);
+            };
+            if was_cut.get().is_none() {
+                tokio::select! {
+                    () = doubt.wait() => {}
+                    _ = cut.as_mut() => {}
+                }
+            }
+            if !doubt.take_new_links() {
+                return (outcome, left);
+            }
+            if let Some(why) = was_cut.get() {
+                return (HookOutcome::Killed(why.clone()), left);
+            }
+        }
+    }
+
+    async fn run_to_end(
+        &self,
+        call: &Call,
+        program: &HookProgram,
+        may_begin: &mut dyn FnMut() -> bool,
+        cut: Pin<&mut impl Future<Output = Cut>>,
+        last_lines: &LastLines,
+    ) -> (HookOutcome, Vec<i32>) {
+        match self {
+            Self::Direct(direct) => {
+                direct.run_to_end(call, program, may_begin, cut, last_lines).await
+            }
+            Self::Systemd(systemd) => {
+                systemd.run_to_end(call, program, may_begin, cut, last_lines).await
+            }
+        }
     }
 }

@@ -13,6 +13,7 @@ use super::sequence::{PromoteResult, StepLog, run_promote};
 use super::{Next, Outcome, Running, Transitions, lines};
 use crate::clock;
 use crate::executor::worker::messages::Role;
+use crate::hooks::kept;
 use crate::hooks::plan::{HookEvent, HookState, plan};
 
 impl Transitions {
@@ -80,6 +81,7 @@ impl Transitions {
                     return;
                 }
             };
+            let copied = [hooks.as_slice(), &scripts].concat();
             keepalived.borrow_mut().keep(scripts);
             let scripts =
                 keepalived.borrow_mut().change(&config, HookState::Master, facts.priority);
@@ -99,6 +101,8 @@ impl Transitions {
                 _ => None,
             };
             let _ = outcomes.send(Outcome::Promoted { success, why_not });
+            // Nothing waits for this, because it waits for the disk of the hooks.
+            tokio::task::spawn_blocking(move || kept::show_neighbours(&copied));
         });
     }
 }

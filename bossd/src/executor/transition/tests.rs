@@ -10,6 +10,7 @@ mod messages;
 mod missed;
 mod reassert;
 mod role;
+mod slow_check;
 
 use election::{Marker, Permit, Span};
 
