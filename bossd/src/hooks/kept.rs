@@ -19,7 +19,6 @@ use std::thread;
 
 use serde::{Deserialize, Serialize};
 
-use self::neighbours::Links;
 use super::directory::{Hook, HookKind};
 use super::trust;
 
@@ -59,8 +58,6 @@ struct Memory {
     is_checking: Arc<AtomicBool>,
     /// The promoted file, if there is no copy.
     file: Option<Arc<OpenFile>>,
-    /// Shared with the other hooks of its promote, whose copies may be in the same directory.
-    links: Links,
 }
 
 #[derive(Debug)]
@@ -90,7 +87,7 @@ pub fn keep(run_directory: &Path, hooks: &[Hook]) -> Result<Vec<Hook>, String> {
     fs::DirBuilder::new().mode(OWN).create(&new).map_err(in_words)?;
     let (mut room, mut index) = (MOST_IN_ALL, Vec::<IndexEntry>::new());
     let mut all = hooks.to_vec();
-    let (mut directories, links) = (Vec::new(), Links::default());
+    let mut directories = Vec::new();
     for hook in all.iter_mut().filter(|hook| !matches!(hook.kind, HookKind::Target(_))) {
         let path = hook.script().to_owned();
         // The configuration may name one script for several states.
@@ -99,7 +96,7 @@ pub fn keep(run_directory: &Path, hooks: &[Hook]) -> Result<Vec<Hook>, String> {
             continue;
         }
         let (file, identity, text) = read(&path, room.min(MOST))?;
-        let mut memory = Memory { links: links.clone(), ..Memory::default() };
+        let mut memory = Memory::default();
         let interpreter = text.as_deref().map(start::interpreter).unwrap_or_default();
         let copy = if let Some(text) = text {
             room = room.saturating_sub(identity.size);
@@ -117,7 +114,7 @@ pub fn keep(run_directory: &Path, hooks: &[Hook]) -> Result<Vec<Hook>, String> {
     }
     for IndexEntry { path, kept, .. } in &index {
         if let Some(place) = kept.copy.as_ref().and_then(|copy| copy.strip_prefix(&home).ok()) {
-            links.show(path, &new.join(place));
+            neighbours::show(path, &new.join(place));
         }
     }
     let index = serde_json::to_vec(&index).map_err(|error| in_words(error.into()))?;
@@ -214,13 +211,16 @@ impl Kept {
     /// Links the present neighbours of the hook next to its copy.
     pub(crate) fn show_neighbours(&self, path: &Path) {
         if let Some(copy) = &self.copy {
-            self.memory.links.show(path, copy);
+            neighbours::show(path, copy);
         }
     }
 
-    /// Returns a number that grows with each link next to the copy. This does not wait for a disk.
-    pub(crate) fn links_made(&self) -> u64 {
-        self.memory.links.made()
+    /// Returns whether the copy has other files around it than the hook.
+    pub(crate) fn has_other_neighbours(&self, path: &Path) -> bool {
+        let Some(copy) = &self.copy else { return false };
+        let run_directory = copy.ancestors().nth(DEPTH_OF_COPY).unwrap_or(copy);
+        let copies = entries(run_directory).into_iter().filter_map(|entry| entry.kept.copy);
+        neighbours::differ(path, copy, &copies.collect::<Vec<_>>())
     }
 
     /// Checks the file, unless an earlier check still waits for the disk.
@@ -320,12 +320,7 @@ fn remove(directory: &Path) -> io::Result<()> {
 /// Returns no entries if nothing was kept, or if another version wrote the index.
 fn entries(run_directory: &Path) -> Vec<IndexEntry> {
     let index = fs::read(run_directory.join(HOME).join(INDEX)).unwrap_or_default();
-    let mut entries: Vec<IndexEntry> = serde_json::from_slice(&index).unwrap_or_default();
-    let links = Links::default();
-    for entry in &mut entries {
-        entry.kept.memory.links = links.clone();
-    }
-    entries
+    serde_json::from_slice(&index).unwrap_or_default()
 }
 
 fn file_name(path: &Path) -> String {
@@ -336,6 +331,8 @@ fn file_name(path: &Path) -> String {
 const HOME: &str = "kept";
 const NEW: &str = "kept.new";
 const INDEX: &str = "index";
+/// A copy is at `kept/NUMBER/DIRECTORY/NAME`.
+const DEPTH_OF_COPY: usize = 4;
 /// Only root may read, write and execute.
 const OWN: u32 = 0o700;
 /// The run directory is in memory. Scripts and most programs are smaller than this.

@@ -1,17 +1,14 @@
 //! Finds the file to start for a call: the hook's own file, if it can be trusted. For a promoted
 //! hook this is the file if it is unchanged, or else the saved copy, which has the same name and
 //! neighbouring files. A file that was too large for a copy is still open. A demote does not wait
-//! for a disk to find out. It runs the copy, and runs it again if that has missed a file ([`Doubt`]).
+//! for a disk to find out: it runs the copy, and looks afterwards whether that was enough.
 
 use std::path::{Path, PathBuf};
 
 use election::Span;
-use tokio::sync::oneshot;
-use tokio::task::JoinHandle;
 
 use crate::clock;
 use crate::hooks::directory::Hook;
-use crate::hooks::kept::Kept;
 use crate::hooks::kept::now::Now;
 use crate::hooks::plan::{Call, HookEvent};
 use crate::hooks::{startable, trust};
@@ -56,82 +53,84 @@ impl HookProgram {
     }
 }
 
-/// A copy that a demote runs, while the check of the hook may still link files next to it. A hook that
-/// does not find its pid file takes its job for ended, so its success counts only if no link was missing.
+/// The result of [`find`].
 #[derive(Debug)]
-pub(super) struct Doubt {
-    kept: Kept,
-    /// The links that the copy finds for certain.
-    links: u64,
-    check: JoinHandle<()>,
-    patience: Span,
-}
-
-impl Doubt {
-    /// Waits a moment for the check. It has had the whole time of the hook, so if it does not end
-    /// now, the disk does not answer.
-    pub(super) async fn wait(&mut self) {
-        if !self.check.is_finished() {
-            tokio::select! {
-                _ = &mut self.check => {}
-                _ = clock::pause(self.patience) => {}
-            }
-        }
-    }
-
-    /// Returns whether a file was linked next to the copy since it was chosen, or since the last call.
-    pub(super) fn take_new_links(&mut self) -> bool {
-        let links = self.kept.links_made();
-        std::mem::replace(&mut self.links, links) != links
-    }
+pub(super) enum Found {
+    Checked(HookProgram),
+    /// The copy, because the check had no result in time.
+    Unchecked(HookProgram),
 }
 
 /// Returns the program for a call, or why it is missing.
-pub(super) async fn find(call: &Call) -> Result<(HookProgram, Option<Doubt>), String> {
+pub(super) async fn find(call: &Call) -> Result<Found, String> {
     let (hook, event) = (call.hook.clone(), call.event);
+    let copy = copy_of(&hook);
     // How long the check may take: a small part of the hook's time.
     let patience = Span::from_millis(call.facts.deadline_ms).part(8);
     let patience = patience.max(LEAST_PATIENCE).min(MOST_PATIENCE);
-    let (answer, mut answered) = oneshot::channel();
-    let check = tokio::task::spawn_blocking(move || {
-        // If the answer is late, the copy runs in place of the hook's own file.
-        if let (Err(Ok(program)), Some(kept)) = (answer.send(choose(&hook, event)), &hook.kept)
-            && program == HookProgram::own(&hook)
-        {
-            kept.show_neighbours(hook.script());
-        }
+    let looked = tokio::task::spawn_blocking(move || {
+        let now = look(&hook)?;
+        let program = choose(&hook, event, now.clone())?;
+        Ok(if now.is_some() { Found::Checked(program) } else { Found::Unchecked(program) })
     });
-    // A promote waits for its disk: if that does not answer, another node can become boss.
-    let Some(copy) = copy_of(&call.hook).filter(|_| event != HookEvent::Promote) else {
-        return Ok((answered.await.map_err(|_| NO_CHECK)??, None));
-    };
-    let program = tokio::select! {
-        found = &mut answered => found.map_err(|_| NO_CHECK)??,
-        _ = clock::pause(patience) => {
-            // On a busy host, a result that is available is used even if the time is over.
-            answered.close();
-            answered.try_recv().unwrap_or_else(|_| Ok(copy.clone()))?
+    let look = async { looked.await.unwrap_or_else(|error| Err(error.to_string())) };
+    match copy {
+        // A promote waits for its disk: if that does not answer, another node can become boss.
+        Some(copy) if event != HookEvent::Promote => tokio::select! {
+            // Biased, so that on a busy host a result that is available is used even if the time is
+            // over.
+            biased;
+            found = look => found,
+            _ = clock::pause(patience) => Ok(Found::Unchecked(copy)),
+        },
+        _ => look.await,
+    }
+}
+
+/// For an unchecked copy whose demote has succeeded with this time `left`: returns the program to
+/// call again, if the copy had other files around it than the hook. It may have missed a pid file,
+/// or removed only the link to a file. If the disk does not answer, the success counts.
+pub(super) async fn find_again(call: &Call, left: Span) -> Option<HookProgram> {
+    let compared = async {
+        loop {
+            let (hook, event) = (call.hook.clone(), call.event);
+            let compare = tokio::task::spawn_blocking(move || {
+                let Ok(now) = look(&hook) else { return Some(None) };
+                let (now, kept) = (now?, hook.kept.as_ref());
+                let differs = kept.is_some_and(|kept| kept.has_other_neighbours(hook.script()));
+                Some(differs.then(|| choose(&hook, event, Some(now)).ok()).flatten())
+            });
+            if let Some(again) = compare.await.ok()? {
+                return again;
+            }
+            // An earlier check has not ended yet.
+            clock::pause(LEAST_PATIENCE).await.ok()?;
         }
     };
-    let kept = call.hook.kept.clone().filter(|_| event == HookEvent::Demote && program == copy);
-    let doubt = kept.map(|kept| Doubt { links: kept.links_made(), kept, check, patience });
-    Ok((program, doubt))
+    tokio::select! {
+        biased;
+        again = compared => again,
+        _ = clock::pause(left.part(3).min(MOST_TO_COMPARE)) => None,
+    }
 }
 
 /// Checks the file again right before it runs as root, because the directory was read some time
-/// ago. This waits for the disk.
-fn choose(hook: &Hook, event: HookEvent) -> Result<HookProgram, String> {
-    let script = hook.script();
-    let is_own = script == hook.path;
-    if !is_own {
+/// ago. This waits for the disk. Returns `None` if an earlier check still waits for it.
+fn look(hook: &Hook) -> Result<Option<Now>, String> {
+    if hook.script() != hook.path {
         // The interpreter.
         check(&hook.path)?;
     }
+    Ok(hook.kept.as_ref().map_or(Some(Now::Same), |kept| kept.look(hook.script())))
+}
+
+/// Chooses between the hook's own file and its copy. This waits for the disk.
+fn choose(hook: &Hook, event: HookEvent, now: Option<Now>) -> Result<HookProgram, String> {
+    let script = hook.script();
+    let is_own = script == hook.path;
     let Some(kept) = &hook.kept else {
         return check(script).map(|()| HookProgram::own(hook));
     };
-    // `None`: an earlier check still waits for the disk.
-    let now = kept.look(script);
     let is_executed = is_own || hook.has_starter();
     let may_run = || check(script).is_ok() && (!is_executed || startable::check(script).is_ok());
     match &now {
@@ -174,8 +173,9 @@ fn copy_of(hook: &Hook) -> Option<HookProgram> {
     Some(HookProgram::with(hook, file, true))
 }
 
-const NO_CHECK: &str = "the check of its file has ended without a result";
 /// On a busy host a thread needs this long to start.
 const LEAST_PATIENCE: Span = Span::from_millis(5);
 /// A disk that works answers within this time.
 const MOST_PATIENCE: Span = Span::from_millis(200);
+/// A disk that does not answer delays the end of each demote hook by this at most.
+const MOST_TO_COMPARE: Span = Span::from_millis(500);

@@ -23,12 +23,12 @@ pub mod systemd;
 pub mod tree;
 pub mod unit_name;
 
-use std::cell::OnceCell;
+use std::cell::Cell;
 use std::pin::Pin;
 
-use election::Span;
+use election::{Moment, Span};
 
-use self::hook_program::{Doubt, HookProgram};
+use self::hook_program::{Found, HookProgram};
 use self::output::LastLines;
 use self::processes::HookProcesses;
 use self::survivors::Survivors;
@@ -131,7 +131,7 @@ impl Runner {
         let last_lines = LastLines::default();
         let (outcome, left) = match found {
             Err(outcome) => (outcome, Vec::new()),
-            Ok(found) => self.run_found(call, found, may_begin, cut, &last_lines).await,
+            Ok(found) => self.run_found(call, (found, begun), may_begin, cut, &last_lines).await,
         };
         // A hook has not failed if systemd did not start its unit.
         let was_called =
@@ -147,42 +147,40 @@ impl Runner {
         Step { hook, event, urgent, outcome, took, left, said }
     }
 
-    /// Runs the program, and again if it is a copy that has succeeded without some of its files.
+    /// Runs the program. After an unchecked copy, a demote may need a second call.
     async fn run_found(
         &self,
         call: &Call,
-        (program, mut doubt): (HookProgram, Option<Doubt>),
+        (found, begun): (Found, Moment),
         may_begin: &mut dyn FnMut() -> bool,
         cut: impl Future<Output = Cut>,
         last_lines: &LastLines,
     ) -> (HookOutcome, Vec<i32>) {
         // A hook in a unit can succeed although `cut` has ended, which must not be awaited again.
-        let was_cut = OnceCell::new();
+        let was_cut = Cell::new(false);
         let mut cut = std::pin::pin!(async {
             let why = cut.await;
-            was_cut.get_or_init(|| why).clone()
+            was_cut.set(true);
+            why
         });
-        let mut left = Vec::new();
-        loop {
-            let (outcome, more) =
-                self.run_to_end(call, &program, may_begin, cut.as_mut(), last_lines).await;
-            left.extend(more);
-            let Some(doubt) = doubt.as_mut().filter(|_| outcome.is_done()) else {
-                return (outcome, left);
-            };
-            if was_cut.get().is_none() {
-                tokio::select! {
-                    () = doubt.wait() => {}
-                    _ = cut.as_mut() => {}
-                }
-            }
-            if !doubt.take_new_links() {
-                return (outcome, left);
-            }
-            if let Some(why) = was_cut.get() {
-                return (HookOutcome::Killed(why.clone()), left);
-            }
+        let (Found::Checked(program) | Found::Unchecked(program)) = &found;
+        let (outcome, mut left) =
+            self.run_to_end(call, program, may_begin, cut.as_mut(), last_lines).await;
+        let is_in_doubt = matches!(found, Found::Unchecked(_)) && call.event == HookEvent::Demote;
+        if !is_in_doubt || !outcome.is_done() || was_cut.get() {
+            return (outcome, left);
         }
+        let has = || Span::from_millis(call.facts.deadline_ms).minus(begun.elapsed(now()));
+        let again = tokio::select! {
+            biased;
+            again = hook_program::find_again(call, has()) => again,
+            _ = cut.as_mut() => None,
+        };
+        let Some(program) = again else { return (outcome, left) };
+        let call = call.limited(call.facts.urgent, has().as_millis());
+        let (outcome, more) = self.run_to_end(&call, &program, may_begin, cut, last_lines).await;
+        left.extend(more);
+        (outcome, left)
     }
 
     async fn run_to_end(

@@ -168,9 +168,14 @@ fn the_copy_of_a_hook_finds_the_files_around_the_original() {
     assert!(beside.join("../settings").exists());
     assert!(!beside.join("20-b").is_symlink(), "a copy as well");
     // A file that was added later is linked at the demote.
+    let (kept, path) = (hooks[0].kept.as_ref().expect("kept"), &hooks[0].path);
+    assert!(!kept.has_other_neighbours(path));
     bench.hook("later.sh", "");
-    hooks[0].kept.as_ref().expect("kept").show_neighbours(&hooks[0].path);
-    assert!(beside.join("later.sh").exists());
+    assert!(kept.has_other_neighbours(path));
+    kept.show_neighbours(path);
+    assert!(beside.join("later.sh").exists() && !kept.has_other_neighbours(path));
+    fs::write(beside.join("../written"), "").expect("ours");
+    assert!(kept.has_other_neighbours(path), "the hook would have written it elsewhere");
     forget(&bench.run()).expect("ours");
     assert!(bench.path("lib.sh").exists(), "only the links go");
 }

@@ -4,13 +4,14 @@ use std::sync::mpsc::{Sender, channel};
 
 use super::*;
 
-/// Ends the job if the file next to the hook says that it runs. The first demote lasts until `@/go` exists.
+/// Ends the job if the file next to the hook says that it runs. A demote lasts until it may go on.
 const BY_PID_FILE: &str = "d=${0%/*}/..
     case $1 in
     promote) [ -e @/later ] || : >$d/job.pid ;;
     demote)
         if [ -e $d/job.pid ]; then echo stopped >>@/log; else echo idle >>@/log; fi
-        until [ -e @/go ]; do sleep 0.01; done ;;
+        [ ! -e @/removes ] || rm -f $d/job.pid
+        until [ -s @/go ]; do sleep 0.01; done ;;
     esac";
 
 /// Runs a test with a single thread for all work that may block.
@@ -24,6 +25,7 @@ fn with_one_thread(test: impl Future<Output = ()>) {
 async fn promoted_and_busy(bench: Bench) -> (Queue, Sender<()>) {
     bench.hook("10-a", BY_PID_FILE);
     bench.touch("log");
+    bench.touch("go");
     let mut queue = Queue::new(bench);
     queue.permit(3);
     assert!(matches!(queue.next().await, Some(Outcome::Promoted { success: true, .. })));
@@ -34,12 +36,12 @@ async fn promoted_and_busy(bench: Bench) -> (Queue, Sender<()>) {
 }
 
 /// Demotes, and lets the check through while the copy runs. Returns what the hook has logged.
-async fn demoted_with_late_check(mut queue: Queue, busy: Sender<()>) -> Vec<String> {
+async fn demoted_with_late_check(queue: &mut Queue, busy: Sender<()>) -> Vec<String> {
     queue.demote(3, LONG, true);
     eventually(|| !queue.bench.lines("log").is_empty()).await;
     drop(busy);
     tokio::task::spawn_blocking(|| ()).await.expect("it runs after the check");
-    queue.bench.touch("go");
+    std::fs::write(queue.bench.path("go"), "go").expect("ours");
     assert!(matches!(queue.next().await, Some(Outcome::Demoted { success: true })));
     queue.bench.lines("log")
 }
@@ -47,8 +49,8 @@ async fn demoted_with_late_check(mut queue: Queue, busy: Sender<()>) -> Vec<Stri
 #[test]
 fn the_copy_finds_a_file_that_the_promote_has_made_and_is_called_once() {
     with_one_thread(async {
-        let (queue, busy) = promoted_and_busy(Bench::new()).await;
-        assert_eq!(demoted_with_late_check(queue, busy).await, ["stopped"]);
+        let (mut queue, busy) = promoted_and_busy(Bench::new()).await;
+        assert_eq!(demoted_with_late_check(&mut queue, busy).await, ["stopped"]);
     });
 }
 
@@ -57,8 +59,19 @@ fn a_copy_that_has_missed_a_newer_file_is_called_again_before_its_success_counts
     with_one_thread(async {
         let bench = Bench::new();
         bench.touch("later");
-        let (queue, busy) = promoted_and_busy(bench).await;
+        let (mut queue, busy) = promoted_and_busy(bench).await;
         queue.bench.touch("job.pid");
-        assert_eq!(demoted_with_late_check(queue, busy).await, ["idle", "stopped"]);
+        assert_eq!(demoted_with_late_check(&mut queue, busy).await, ["idle", "stopped"]);
+    });
+}
+
+#[test]
+fn a_hook_is_called_again_if_its_copy_has_removed_only_the_link_to_a_file() {
+    with_one_thread(async {
+        let bench = Bench::new();
+        bench.touch("removes");
+        let (mut queue, busy) = promoted_and_busy(bench).await;
+        assert_eq!(demoted_with_late_check(&mut queue, busy).await, ["stopped", "stopped"]);
+        assert!(!queue.bench.path("job.pid").exists());
     });
 }
