@@ -167,7 +167,8 @@ fn each_server_answers_for_itself() {
 fn a_node_whose_port_is_taken_takes_part_and_says_what_to_do() {
     let mut bed = Bed::prepare(&three());
     let servers = serve(&bed);
-    let taken = TcpListener::bind(servers[0]).expect("it is free");
+    // A child that another test has just forked may still hold the socket that reserved the port.
+    let taken = until("the port", || TcpListener::bind(servers[0]).ok());
     bed.start_all().expect("started");
     let boss = bed.boss();
     let status = bed.until("the problem", |seen| {
