@@ -35,6 +35,10 @@ pub(super) async fn demote_cut(
             biased;
             reached = reached(deadline) => return cut_when(reached, why),
             limit = next_limit(limit) => {
+                // The timer may be reported later than a limit that the same deadline has caused.
+                if deadline.over_when_either(now()) {
+                    return why;
+                }
                 if limit.urgent && !waits() {
                     return Cut::Urgent;
                 }
