@@ -56,6 +56,8 @@ struct Memory {
     failures: Arc<AtomicU32>,
     /// A check of the file is running.
     is_checking: Arc<AtomicBool>,
+    /// The links after the promote are not complete yet.
+    is_linking: Arc<AtomicBool>,
     /// The promoted file, if there is no copy.
     file: Option<Arc<OpenFile>>,
 }
@@ -123,9 +125,22 @@ pub fn keep(run_directory: &Path, hooks: &[Hook]) -> Result<Vec<Hook>, String> {
     Ok(all)
 }
 
-/// Links the present neighbours of these hooks next to their copies. A promote may have left a file
-/// there that its demote looks for.
-pub fn show_neighbours(hooks: &[Hook]) {
+/// Returns work for a thread: it links the present neighbours of these hooks next to their copies. A
+/// promote may have left a file there that its demote looks for. This call waits for no disk.
+pub fn linking(hooks: Vec<Hook>) -> impl FnOnce() + Send {
+    let mark = |hooks: &[Hook], is_linking| {
+        for kept in hooks.iter().filter_map(|hook| hook.kept.as_ref()) {
+            kept.memory.is_linking.store(is_linking, Ordering::Release);
+        }
+    };
+    mark(&hooks, true);
+    move || {
+        show_neighbours(&hooks);
+        mark(&hooks, false);
+    }
+}
+
+fn show_neighbours(hooks: &[Hook]) {
     let mut shown = Vec::new();
     for hook in hooks {
         let Some(kept) = hook.kept.as_ref().filter(|kept| kept.copy.is_some()) else { continue };
@@ -213,6 +228,11 @@ impl Kept {
         if let Some(copy) = &self.copy {
             neighbours::show(path, copy);
         }
+    }
+
+    /// Returns whether [`linking`] may still add links next to the copy. This waits for no disk.
+    pub(crate) fn is_linking(&self) -> bool {
+        self.copy.is_some() && self.memory.is_linking.load(Ordering::Acquire)
     }
 
     /// Returns whether the copy has other files around it than the hook.

@@ -90,14 +90,17 @@ pub(super) async fn find(call: &Call) -> Result<Found, String> {
 /// For an unchecked copy whose demote has succeeded with this time `left`: returns the program to
 /// call again, if the copy had other files around it than the hook. It may have missed a pid file,
 /// or removed only the link to a file. If the disk does not answer, the success counts.
-pub(super) async fn find_again(call: &Call, left: Span) -> Option<HookProgram> {
+///
+/// `was_linking`: links may have been added while the copy ran, so a comparison proves nothing.
+pub(super) async fn find_again(call: &Call, was_linking: bool, left: Span) -> Option<HookProgram> {
     let compared = async {
         loop {
             let (hook, event) = (call.hook.clone(), call.event);
             let compare = tokio::task::spawn_blocking(move || {
                 let Ok(now) = look(&hook) else { return Some(None) };
                 let (now, kept) = (now?, hook.kept.as_ref());
-                let differs = kept.is_some_and(|kept| kept.has_other_neighbours(hook.script()));
+                let differs = was_linking
+                    || kept.is_some_and(|kept| kept.has_other_neighbours(hook.script()));
                 Some(differs.then(|| choose(&hook, event, Some(now)).ok()).flatten())
             });
             if let Some(again) = compare.await.ok()? {

@@ -35,6 +35,7 @@ use self::survivors::Survivors;
 use self::tree::orphans::TasksOf;
 use super::transition::outcome::{Cut, HookOutcome, Step};
 use crate::clock::now;
+use crate::hooks::kept::Kept;
 use crate::hooks::plan::{Call, HookEvent};
 
 /// How hooks are started.
@@ -163,6 +164,7 @@ impl Runner {
             was_cut.set(true);
             why
         });
+        let was_linking = call.hook.kept.as_ref().is_some_and(Kept::is_linking);
         let (Found::Checked(program) | Found::Unchecked(program)) = &found;
         let (outcome, mut left) =
             self.run_to_end(call, program, may_begin, cut.as_mut(), last_lines).await;
@@ -173,7 +175,7 @@ impl Runner {
         let has = || Span::from_millis(call.facts.deadline_ms).minus(begun.elapsed(now()));
         let again = tokio::select! {
             biased;
-            again = hook_program::find_again(call, has()) => again,
+            again = hook_program::find_again(call, was_linking, has()) => again,
             _ = cut.as_mut() => None,
         };
         let Some(program) = again else { return (outcome, left) };

@@ -7,7 +7,9 @@ use super::*;
 /// Ends the job if the file next to the hook says that it runs. A demote lasts until it may go on.
 const BY_PID_FILE: &str = "d=${0%/*}/..
     case $1 in
-    promote) [ -e @/later ] || : >$d/job.pid ;;
+    promote)
+        [ -e @/later ] || : >$d/job.pid
+        while [ -e @/holds ]; do sleep 0.01; done ;;
     demote)
         if [ -e $d/job.pid ]; then echo stopped >>@/log; else echo idle >>@/log; fi
         [ ! -e @/removes ] || rm -f $d/job.pid
@@ -29,10 +31,15 @@ async fn promoted_and_busy(bench: Bench) -> (Queue, Sender<()>) {
     let mut queue = Queue::new(bench);
     queue.permit(3);
     assert!(matches!(queue.next().await, Some(Outcome::Promoted { success: true, .. })));
+    (queue, busy().await)
+}
+
+/// Occupies that thread until the result is dropped.
+async fn busy() -> Sender<()> {
     let ((busy, freed), (begins, has_begun)) = (channel::<()>(), tokio::sync::oneshot::channel());
     tokio::task::spawn_blocking(move || (begins.send(()), freed.recv()));
     has_begun.await.expect("it runs");
-    (queue, busy)
+    busy
 }
 
 /// Demotes, and lets the check through while the copy runs. Returns what the hook has logged.
@@ -73,5 +80,23 @@ fn a_hook_is_called_again_if_its_copy_has_removed_only_the_link_to_a_file() {
         let (mut queue, busy) = promoted_and_busy(bench).await;
         assert_eq!(demoted_with_late_check(&mut queue, busy).await, ["stopped", "stopped"]);
         assert!(!queue.bench.path("job.pid").exists());
+    });
+}
+
+#[test]
+fn links_that_come_after_the_copy_has_looked_do_not_hide_what_it_has_missed() {
+    with_one_thread(async {
+        let bench = Bench::new();
+        bench.hook("10-a", BY_PID_FILE);
+        for file in ["log", "go", "holds"] {
+            bench.touch(file);
+        }
+        let mut queue = Queue::new(bench);
+        queue.permit(3);
+        eventually(|| queue.bench.path("job.pid").exists()).await;
+        let busy = busy().await;
+        std::fs::remove_file(queue.bench.path("holds")).expect("ours");
+        assert!(matches!(queue.next().await, Some(Outcome::Promoted { success: true, .. })));
+        assert_eq!(demoted_with_late_check(&mut queue, busy).await, ["idle", "stopped"]);
     });
 }
