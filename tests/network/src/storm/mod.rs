@@ -115,8 +115,10 @@ impl Storm {
     }
 
     fn prepare(forecast: Forecast, tell: bool) -> Self {
-        // It may have to be built first.
-        first_bossd();
+        if Fault::MixedVersions.fits(forecast.hosts) {
+            // It may have to be built first.
+            first_bossd();
+        }
         let options = Options {
             stepped: Some(0),
             small_disks: true,
