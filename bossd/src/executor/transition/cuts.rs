@@ -86,3 +86,33 @@ fn cut_when(reached: io::Result<()>, why: Cut) -> Cut {
         Err(error) => Cut::Clock(error.to_string()),
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::task::{Context, Poll, Waker};
+
+    use election::Span;
+
+    use super::*;
+    use crate::executor::bench::{LONG, run};
+
+    #[test]
+    fn a_deadline_that_is_over_wins_over_an_urgent_limit_before_its_timer_is_reported() {
+        run(async {
+            let deadline = now().plus(Span::from_millis(50));
+            let (sender, mut limit) = watch::channel(DemoteLimit { deadline, urgent: false });
+            let mut cut = std::pin::pin!(demote_cut(&mut limit, 1, || false));
+            let mut poll = || cut.as_mut().poll(&mut Context::from_waker(Waker::noop()));
+            let mut found = poll();
+            if found.is_pending() {
+                // The runtime does not run meanwhile, so it cannot see the timer.
+                while !deadline.over_when_either(now()) {
+                    std::thread::yield_now();
+                }
+                sender.send_replace(DemoteLimit { deadline: now().plus(LONG), urgent: true });
+                found = poll();
+            }
+            assert_eq!(found, Poll::Ready(Cut::Timeout));
+        });
+    }
+}
