@@ -19,6 +19,7 @@ use std::thread;
 
 use serde::{Deserialize, Serialize};
 
+use self::neighbours::Links;
 use super::directory::{Hook, HookKind};
 use super::trust;
 
@@ -56,8 +57,8 @@ struct Memory {
     failures: Arc<AtomicU32>,
     /// A check of the file is running.
     is_checking: Arc<AtomicBool>,
-    /// The links after the promote are not complete yet.
-    is_linking: Arc<AtomicBool>,
+    /// All hooks of a promote share this, because they share directories.
+    links: Links,
     /// The promoted file, if there is no copy.
     file: Option<Arc<OpenFile>>,
 }
@@ -89,7 +90,7 @@ pub fn keep(run_directory: &Path, hooks: &[Hook]) -> Result<Vec<Hook>, String> {
     fs::DirBuilder::new().mode(OWN).create(&new).map_err(in_words)?;
     let (mut room, mut index) = (MOST_IN_ALL, Vec::<IndexEntry>::new());
     let mut all = hooks.to_vec();
-    let mut directories = Vec::new();
+    let (mut directories, links) = (Vec::new(), Links::default());
     for hook in all.iter_mut().filter(|hook| !matches!(hook.kind, HookKind::Target(_))) {
         let path = hook.script().to_owned();
         // The configuration may name one script for several states.
@@ -98,7 +99,7 @@ pub fn keep(run_directory: &Path, hooks: &[Hook]) -> Result<Vec<Hook>, String> {
             continue;
         }
         let (file, identity, text) = read(&path, room.min(MOST))?;
-        let mut memory = Memory::default();
+        let mut memory = Memory { links: links.clone(), ..Memory::default() };
         let interpreter = text.as_deref().map(start::interpreter).unwrap_or_default();
         let copy = if let Some(text) = text {
             room = room.saturating_sub(identity.size);
@@ -116,7 +117,7 @@ pub fn keep(run_directory: &Path, hooks: &[Hook]) -> Result<Vec<Hook>, String> {
     }
     for IndexEntry { path, kept, .. } in &index {
         if let Some(place) = kept.copy.as_ref().and_then(|copy| copy.strip_prefix(&home).ok()) {
-            neighbours::show(path, &new.join(place));
+            links.show(path, &new.join(place));
         }
     }
     let index = serde_json::to_vec(&index).map_err(|error| in_words(error.into()))?;
@@ -125,22 +126,9 @@ pub fn keep(run_directory: &Path, hooks: &[Hook]) -> Result<Vec<Hook>, String> {
     Ok(all)
 }
 
-/// Returns work for a thread: it links the present neighbours of these hooks next to their copies. A
-/// promote may have left a file there that its demote looks for. This call waits for no disk.
-pub fn linking(hooks: Vec<Hook>) -> impl FnOnce() + Send {
-    let mark = |hooks: &[Hook], is_linking| {
-        for kept in hooks.iter().filter_map(|hook| hook.kept.as_ref()) {
-            kept.memory.is_linking.store(is_linking, Ordering::Release);
-        }
-    };
-    mark(&hooks, true);
-    move || {
-        show_neighbours(&hooks);
-        mark(&hooks, false);
-    }
-}
-
-fn show_neighbours(hooks: &[Hook]) {
+/// Links the present neighbours of these hooks next to their copies. A promote may have left a file
+/// there that its demote looks for.
+pub fn show_neighbours(hooks: &[Hook]) {
     let mut shown = Vec::new();
     for hook in hooks {
         let Some(kept) = hook.kept.as_ref().filter(|kept| kept.copy.is_some()) else { continue };
@@ -226,21 +214,25 @@ impl Kept {
     /// Links the present neighbours of the hook next to its copy.
     pub(crate) fn show_neighbours(&self, path: &Path) {
         if let Some(copy) = &self.copy {
-            neighbours::show(path, copy);
+            self.memory.links.show(path, copy);
         }
     }
 
-    /// Returns whether [`linking`] may still add links next to the copy. This waits for no disk.
-    pub(crate) fn is_linking(&self) -> bool {
-        self.copy.is_some() && self.memory.is_linking.load(Ordering::Acquire)
+    /// Returns how many links were added around the copies. This waits for no disk.
+    pub(crate) fn links(&self) -> u32 {
+        self.memory.links.count()
     }
 
-    /// Returns whether the copy has other files around it than the hook.
-    pub(crate) fn has_other_neighbours(&self, path: &Path) -> bool {
-        let Some(copy) = &self.copy else { return false };
+    /// Returns whether the copy has had other files around it than the hook, at any time since there
+    /// were this many [`Self::links`].
+    pub(crate) fn had_other_neighbours(&self, path: &Path, links: u32) -> io::Result<bool> {
+        let Some(copy) = &self.copy else { return Ok(false) };
         let run_directory = copy.ancestors().nth(DEPTH_OF_COPY).unwrap_or(copy);
         let copies = entries(run_directory).into_iter().filter_map(|entry| entry.kept.copy);
-        neighbours::differ(path, copy, &copies.collect::<Vec<_>>())
+        let differ = neighbours::differ(path, copy, &copies.collect::<Vec<_>>());
+        // Counted last, because a new link hides a difference.
+        let _alone = neighbours::alone();
+        if self.links() == links { differ } else { Ok(true) }
     }
 
     /// Checks the file, unless an earlier check still waits for the disk.
@@ -340,7 +332,12 @@ fn remove(directory: &Path) -> io::Result<()> {
 /// Returns no entries if nothing was kept, or if another version wrote the index.
 fn entries(run_directory: &Path) -> Vec<IndexEntry> {
     let index = fs::read(run_directory.join(HOME).join(INDEX)).unwrap_or_default();
-    serde_json::from_slice(&index).unwrap_or_default()
+    let mut entries: Vec<IndexEntry> = serde_json::from_slice(&index).unwrap_or_default();
+    let links = Links::default();
+    for entry in &mut entries {
+        entry.kept.memory.links = links.clone();
+    }
+    entries
 }
 
 fn file_name(path: &Path) -> String {

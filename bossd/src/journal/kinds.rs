@@ -162,6 +162,8 @@ kinds! {
     PROMOTE_ENDED = "0479ac2de11b4301aae141a6caf51042";
     /// A hook call has succeeded.
     HOOK_SUCCEEDED = "eb0126723e444f4ab12b310a08745dfd";
+    /// The copy of a hook has demoted, and the files around it could not be compared.
+    COPY_UNCHECKED = "7d8b635ec1a840438a53cfe448362f8b";
     /// A hook call has failed.
     HOOK_FAILED = "7e200f9072784818988f28b27c2384db";
     /// A process of a hook does not end.

@@ -61,13 +61,11 @@ pub(super) enum Found {
     Unchecked(HookProgram),
 }
 
-/// Returns the program for a call, or why it is missing.
-pub(super) async fn find(call: &Call) -> Result<Found, String> {
+/// Returns the program for a call, or why it is missing. Only a promote waits for the disk for
+/// longer than `patience`.
+pub(super) async fn find(call: &Call, patience: Span) -> Result<Found, String> {
     let (hook, event) = (call.hook.clone(), call.event);
     let copy = copy_of(&hook);
-    // How long the check may take: a small part of the hook's time.
-    let patience = Span::from_millis(call.facts.deadline_ms).part(8);
-    let patience = patience.max(LEAST_PATIENCE).min(MOST_PATIENCE);
     let looked = tokio::task::spawn_blocking(move || {
         let now = look(&hook)?;
         let program = choose(&hook, event, now.clone())?;
@@ -87,34 +85,56 @@ pub(super) async fn find(call: &Call) -> Result<Found, String> {
     }
 }
 
-/// For an unchecked copy whose demote has succeeded with this time `left`: returns the program to
-/// call again, if the copy had other files around it than the hook. It may have missed a pid file,
-/// or removed only the link to a file. If the disk does not answer, the success counts.
-///
-/// `was_linking`: links may have been added while the copy ran, so a comparison proves nothing.
-pub(super) async fn find_again(call: &Call, was_linking: bool, left: Span) -> Option<HookProgram> {
+/// The result of [`compare`].
+#[derive(Debug)]
+pub(super) enum Compared {
+    /// The copy had the same files around it as the hook.
+    Same,
+    /// It had others, so it may have missed a pid file, or removed only the link to a file.
+    Different,
+    /// The disk has failed, or has not answered in time.
+    Unknown,
+}
+
+/// Compares the neighbours of an unchecked copy whose demote has succeeded with this time `left`.
+/// `links` is their count from before its start.
+pub(super) async fn compare(call: &Call, links: u32, left: Span) -> Compared {
     let compared = async {
         loop {
-            let (hook, event) = (call.hook.clone(), call.event);
-            let compare = tokio::task::spawn_blocking(move || {
-                let Ok(now) = look(&hook) else { return Some(None) };
-                let (now, kept) = (now?, hook.kept.as_ref());
-                let differs = was_linking
-                    || kept.is_some_and(|kept| kept.has_other_neighbours(hook.script()));
-                Some(differs.then(|| choose(&hook, event, Some(now)).ok()).flatten())
-            });
-            if let Some(again) = compare.await.ok()? {
-                return again;
+            let hook = call.hook.clone();
+            let compared = tokio::task::spawn_blocking(move || compare_now(&hook, links));
+            if let Some(compared) = compared.await.ok()? {
+                return Some(compared);
             }
-            // An earlier check has not ended yet.
             clock::pause(LEAST_PATIENCE).await.ok()?;
         }
     };
     tokio::select! {
         biased;
-        again = compared => again,
-        _ = clock::pause(left.part(3).min(MOST_TO_COMPARE)) => None,
+        compared = compared => compared.unwrap_or(Compared::Unknown),
+        _ = clock::pause(patience_in_doubt(left)) => Compared::Unknown,
     }
+}
+
+/// This waits for the disk. Returns `None` if an earlier check still waits for it.
+fn compare_now(hook: &Hook, links: u32) -> Option<Compared> {
+    let Some(kept) = &hook.kept else { return Some(Compared::Same) };
+    kept.look(hook.script())?;
+    Some(match kept.had_other_neighbours(hook.script(), links) {
+        Ok(false) => Compared::Same,
+        Ok(true) => Compared::Different,
+        Err(_) => Compared::Unknown,
+    })
+}
+
+/// Returns how long the first check of a call may take: a small part of the hook's time.
+pub(super) fn patience(call: &Call) -> Span {
+    Span::from_millis(call.facts.deadline_ms).part(8).max(LEAST_PATIENCE).min(MOST_PATIENCE)
+}
+
+/// Returns how long to wait for the disk after an unchecked copy has succeeded.
+pub(super) fn patience_in_doubt(left: Span) -> Span {
+    left.part(3).min(MOST_TO_COMPARE)
 }
 
 /// Checks the file again right before it runs as root, because the directory was read some time

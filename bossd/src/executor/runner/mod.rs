@@ -23,12 +23,13 @@ pub mod systemd;
 pub mod tree;
 pub mod unit_name;
 
-use std::cell::Cell;
+use std::borrow::Cow;
+use std::cell::OnceCell;
 use std::pin::Pin;
 
-use election::{Moment, Span};
+use election::Span;
 
-use self::hook_program::{Found, HookProgram};
+use self::hook_program::{Compared, Found, HookProgram};
 use self::output::LastLines;
 use self::processes::HookProcesses;
 use self::survivors::Survivors;
@@ -37,6 +38,7 @@ use super::transition::outcome::{Cut, HookOutcome, Step};
 use crate::clock::now;
 use crate::hooks::kept::Kept;
 use crate::hooks::plan::{Call, HookEvent};
+use crate::journal;
 
 /// How hooks are started.
 #[derive(Debug)]
@@ -123,17 +125,8 @@ impl Runner {
         cut: impl Future<Output = Cut>,
     ) -> Step {
         let begun = now();
-        let mut cut = std::pin::pin!(cut);
-        let found = tokio::select! {
-            biased;
-            cut = cut.as_mut() => Err(HookOutcome::Killed(cut)),
-            found = hook_program::find(call) => found.map_err(HookOutcome::NotStarted),
-        };
-        let last_lines = LastLines::default();
-        let (outcome, left) = match found {
-            Err(outcome) => (outcome, Vec::new()),
-            Ok(found) => self.run_found(call, (found, begun), may_begin, cut, &last_lines).await,
-        };
+        let (last_lines, mut left) = (LastLines::default(), Vec::new());
+        let outcome = self.run_until_sure(call, may_begin, cut, &last_lines, &mut left).await;
         // A hook has not failed if systemd did not start its unit.
         let was_called =
             !matches!(&outcome, HookOutcome::NotStarted(why) if why == systemd::NO_UNIT);
@@ -148,41 +141,69 @@ impl Runner {
         Step { hook, event, urgent, outcome, took, left, said }
     }
 
-    /// Runs the program. After an unchecked copy, a demote may need a second call.
-    async fn run_found(
+    /// Finds the program and runs it. A demote calls it again if an unchecked copy has missed a file.
+    /// Adds the processes that have survived SIGKILL to `left`.
+    async fn run_until_sure(
         &self,
-        call: &Call,
-        (found, begun): (Found, Moment),
+        first: &Call,
         may_begin: &mut dyn FnMut() -> bool,
         cut: impl Future<Output = Cut>,
         last_lines: &LastLines,
-    ) -> (HookOutcome, Vec<i32>) {
+        left: &mut Vec<i32>,
+    ) -> HookOutcome {
+        let begun = now();
+        let has = || Span::from_millis(first.facts.deadline_ms).minus(begun.elapsed(now()));
+        let links = || first.hook.kept.as_ref().map_or(0, Kept::links);
         // A hook in a unit can succeed although `cut` has ended, which must not be awaited again.
-        let was_cut = Cell::new(false);
+        let was_cut = OnceCell::new();
         let mut cut = std::pin::pin!(async {
             let why = cut.await;
-            was_cut.set(true);
-            why
+            was_cut.get_or_init(|| why).clone()
         });
-        let was_linking = call.hook.kept.as_ref().is_some_and(Kept::is_linking);
-        let (Found::Checked(program) | Found::Unchecked(program)) = &found;
-        let (outcome, mut left) =
-            self.run_to_end(call, program, may_begin, cut.as_mut(), last_lines).await;
-        let is_in_doubt = matches!(found, Found::Unchecked(_)) && call.event == HookEvent::Demote;
-        if !is_in_doubt || !outcome.is_done() || was_cut.get() {
-            return (outcome, left);
+        let (mut call, mut patience) = (Cow::Borrowed(first), hook_program::patience(first));
+        loop {
+            let found = tokio::select! {
+                biased;
+                why = cut.as_mut() => return HookOutcome::Killed(why),
+                found = hook_program::find(&call, patience) => match found {
+                    Ok(found) => found,
+                    Err(why) => return HookOutcome::NotStarted(why),
+                },
+            };
+            let links_before = links();
+            let (Found::Checked(program) | Found::Unchecked(program)) = &found;
+            let (outcome, more) =
+                self.run_to_end(&call, program, may_begin, cut.as_mut(), last_lines).await;
+            left.extend(more);
+            let is_in_doubt =
+                matches!(found, Found::Unchecked(_)) && call.event == HookEvent::Demote;
+            if !is_in_doubt || !outcome.is_done() {
+                return outcome;
+            }
+            let compared = if was_cut.get().is_some() {
+                Compared::Unknown
+            } else {
+                tokio::select! {
+                    biased;
+                    compared = hook_program::compare(&call, links_before, has()) => compared,
+                    _ = cut.as_mut() => Compared::Unknown,
+                }
+            };
+            match compared {
+                Compared::Same => return outcome,
+                // A new link shows a difference without the disk.
+                Compared::Unknown if links() == links_before => {
+                    tell_unchecked(&call);
+                    return outcome;
+                }
+                Compared::Unknown | Compared::Different => {}
+            }
+            if let Some(why) = was_cut.get() {
+                return HookOutcome::Killed(why.clone());
+            }
+            call = Cow::Owned(first.limited(first.facts.urgent, has().as_millis()));
+            patience = hook_program::patience_in_doubt(has());
         }
-        let has = || Span::from_millis(call.facts.deadline_ms).minus(begun.elapsed(now()));
-        let again = tokio::select! {
-            biased;
-            again = hook_program::find_again(call, was_linking, has()) => again,
-            _ = cut.as_mut() => None,
-        };
-        let Some(program) = again else { return (outcome, left) };
-        let call = call.limited(call.facts.urgent, has().as_millis());
-        let (outcome, more) = self.run_to_end(&call, &program, may_begin, cut, last_lines).await;
-        left.extend(more);
-        (outcome, left)
     }
 
     async fn run_to_end(
@@ -202,4 +223,17 @@ impl Runner {
             }
         }
     }
+}
+
+/// Logs that a success counts without a comparison. Otherwise a disk that hangs would fail the demote.
+fn tell_unchecked(call: &Call) {
+    let (hook, directory) = (&call.hook.name, call.hook.script().parent());
+    tracing::warn!(
+        boss_transition = call.facts.transition,
+        message_id = journal::COPY_UNCHECKED,
+        boss_hook = hook,
+        "the copy of {hook} has demoted, but {} could not be read in time: if the hook uses a file \
+         there or above, check that its job has ended",
+        directory.unwrap_or(call.hook.script()).display()
+    );
 }

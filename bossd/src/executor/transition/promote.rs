@@ -102,7 +102,7 @@ impl Transitions {
             };
             let _ = outcomes.send(Outcome::Promoted { success, why_not });
             // Nothing waits for this, because it waits for the disk of the hooks.
-            tokio::task::spawn_blocking(kept::linking(copied));
+            tokio::task::spawn_blocking(move || kept::show_neighbours(&copied));
         });
     }
 }

@@ -2,31 +2,55 @@
 //! up, by the path that they were called with.
 
 use std::fs::{self, DirEntry};
+use std::io;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// Links the neighbours of `hook`, of its link's target, and of its directory to the same places
-/// around `copy`. Existing entries stay: copies, and earlier links. Failures are ignored.
-pub(super) fn show(hook: &Path, copy: &Path) {
-    for (from, to) in places(hook, copy) {
-        for entry in entries(&from).take(MOST) {
-            let _alone = alone();
-            let _ = symlink(entry.path(), to.join(entry.file_name()));
+/// Counts the links that are added around the copies of one promote.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Links(Arc<AtomicU32>);
+
+impl Links {
+    /// Returns the count. A link that is being made may be missing in it, except for a thread that
+    /// is [`alone`].
+    pub(super) fn count(&self) -> u32 {
+        self.0.load(Ordering::Acquire)
+    }
+
+    /// Links the neighbours of `hook`, of its link's target, and of its directory to the same places
+    /// around `copy`. Existing entries stay: copies, and earlier links. Failures are ignored.
+    pub(super) fn show(&self, hook: &Path, copy: &Path) {
+        for (from, to) in places(hook, copy) {
+            for entry in entries(&from).take(MOST) {
+                let _alone = alone();
+                if symlink(entry.path(), to.join(entry.file_name())).is_ok() {
+                    self.0.fetch_add(1, Ordering::Release);
+                }
+            }
         }
     }
 }
 
 /// Returns whether `copy` has other files around it than `hook`: a link is missing, or a file was
-/// written in place of one. `copies` are all copies of the promote.
-pub(super) fn differ(hook: &Path, copy: &Path, copies: &[PathBuf]) -> bool {
-    let is_missing = |path: PathBuf| path.symlink_metadata().is_err();
+/// written in place of one. `copies` are all copies of the promote. Fails if the disk does.
+pub(super) fn differ(hook: &Path, copy: &Path, copies: &[PathBuf]) -> io::Result<bool> {
     let is_written =
         |path: PathBuf| !path.is_symlink() && !copies.iter().any(|copy| copy.starts_with(&path));
-    places(hook, copy).iter().any(|(from, to)| {
-        entries(from).any(|entry| is_missing(to.join(entry.file_name())))
-            || entries(to).any(|entry| is_written(entry.path()))
-    })
+    let mut found = Ok(false);
+    for (from, to) in places(hook, copy) {
+        let is_missing = |entry: &DirEntry| to.join(entry.file_name()).symlink_metadata().is_err();
+        match fs::read_dir(from).and_then(Iterator::collect::<io::Result<Vec<_>>>) {
+            Ok(around) if around.iter().any(is_missing) => return Ok(true),
+            Err(error) if error.kind() != io::ErrorKind::NotFound => found = Err(error),
+            _ => {}
+        }
+        if entries(to).any(|entry| is_written(entry.path())) {
+            return Ok(true);
+        }
+    }
+    found
 }
 
 /// Keeps other threads from making links. A new link would make the removal of its directory fail.

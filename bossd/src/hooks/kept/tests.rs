@@ -169,13 +169,18 @@ fn the_copy_of_a_hook_finds_the_files_around_the_original() {
     assert!(!beside.join("20-b").is_symlink(), "a copy as well");
     // A file that was added later is linked at the demote.
     let (kept, path) = (hooks[0].kept.as_ref().expect("kept"), &hooks[0].path);
-    assert!(!kept.has_other_neighbours(path));
+    let differs = || kept.had_other_neighbours(path, kept.links()).expect("readable");
+    let links = kept.links();
+    assert!(!differs());
     bench.hook("later.sh", "");
-    assert!(kept.has_other_neighbours(path));
+    assert!(differs());
     kept.show_neighbours(path);
-    assert!(beside.join("later.sh").exists() && !kept.has_other_neighbours(path));
+    assert!(beside.join("later.sh").exists() && !differs());
+    assert!(kept.had_other_neighbours(path, links).expect("readable"), "a link does not hide it");
+    let unreadable = bench.home.path().join("settings/10-a");
+    assert!(kept.had_other_neighbours(&unreadable, kept.links()).is_err());
     fs::write(beside.join("../written"), "").expect("ours");
-    assert!(kept.has_other_neighbours(path), "the hook would have written it elsewhere");
+    assert!(differs(), "the hook would have written it elsewhere");
     forget(&bench.run()).expect("ours");
     assert!(bench.path("lib.sh").exists(), "only the links go");
 }

@@ -1,5 +1,7 @@
 //! A demote whose check of the hook's file comes late, as on a busy host. It runs the copy of the hook.
 
+use std::fs::Permissions;
+use std::os::unix::fs::PermissionsExt;
 use std::sync::mpsc::{Sender, channel};
 
 use super::*;
@@ -44,13 +46,23 @@ async fn busy() -> Sender<()> {
 
 /// Demotes, and lets the check through while the copy runs. Returns what the hook has logged.
 async fn demoted_with_late_check(queue: &mut Queue, busy: Sender<()>) -> Vec<String> {
+    assert!(succeeds_with_late_check(queue, busy).await);
+    queue.bench.lines("log")
+}
+
+async fn succeeds_with_late_check(queue: &mut Queue, busy: Sender<()>) -> bool {
     queue.demote(3, LONG, true);
     eventually(|| !queue.bench.lines("log").is_empty()).await;
     drop(busy);
     tokio::task::spawn_blocking(|| ()).await.expect("it runs after the check");
     std::fs::write(queue.bench.path("go"), "go").expect("ours");
-    assert!(matches!(queue.next().await, Some(Outcome::Demoted { success: true })));
-    queue.bench.lines("log")
+    let Some(Outcome::Demoted { success }) = queue.next().await else { panic!("no demote") };
+    success
+}
+
+/// Lets everyone change the hook and its copy, so that a check refuses both.
+fn open_to_all(bench: &Bench) {
+    std::fs::set_permissions(bench.path(""), Permissions::from_mode(0o777)).expect("ours");
 }
 
 #[test]
@@ -98,5 +110,50 @@ fn links_that_come_after_the_copy_has_looked_do_not_hide_what_it_has_missed() {
         std::fs::remove_file(queue.bench.path("holds")).expect("ours");
         assert!(matches!(queue.next().await, Some(Outcome::Promoted { success: true, .. })));
         assert_eq!(demoted_with_late_check(&mut queue, busy).await, ["idle", "stopped"]);
+    });
+}
+
+#[test]
+fn the_late_check_of_a_changed_hook_does_not_hide_what_its_copy_has_missed() {
+    with_one_thread(async {
+        let bench = Bench::new();
+        bench.touch("later");
+        let (mut queue, busy) = promoted_and_busy(bench).await;
+        queue.bench.touch("job.pid");
+        queue.bench.hook("10-a", "echo changed >>@/log");
+        assert_eq!(demoted_with_late_check(&mut queue, busy).await, ["idle", "stopped"]);
+    });
+}
+
+#[test]
+fn a_demote_fails_if_its_copy_has_missed_a_file_and_no_second_call_is_permitted() {
+    with_one_thread(async {
+        let bench = Bench::new();
+        bench.touch("later");
+        let (mut queue, busy) = promoted_and_busy(bench).await;
+        queue.bench.touch("job.pid");
+        open_to_all(&queue.bench);
+        assert!(!succeeds_with_late_check(&mut queue, busy).await);
+        assert_eq!(queue.bench.lines("log"), ["idle"]);
+    });
+}
+
+#[test]
+fn a_copy_that_has_missed_nothing_needs_no_permission_for_a_second_call() {
+    with_one_thread(async {
+        let (mut queue, busy) = promoted_and_busy(Bench::new()).await;
+        open_to_all(&queue.bench);
+        assert_eq!(demoted_with_late_check(&mut queue, busy).await, ["stopped"]);
+    });
+}
+
+#[test]
+fn the_success_of_a_copy_counts_if_the_check_never_ends() {
+    with_one_thread(async {
+        let (mut queue, _busy) = promoted_and_busy(Bench::new()).await;
+        std::fs::write(queue.bench.path("go"), "go").expect("ours");
+        queue.demote(3, LONG, true);
+        assert!(matches!(queue.next().await, Some(Outcome::Demoted { success: true })));
+        assert_eq!(queue.bench.lines("log"), ["stopped"]);
     });
 }
