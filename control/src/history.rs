@@ -31,7 +31,8 @@ pub struct MemberEvent {
     pub at_s: u64,
     pub member: String,
     /// `left`, `lost` or `back`; `ill` or `healthy`, for one of its checks; `added` or `removed`;
-    /// `kind`, `address` or `new-disk`; `role`. Later versions may add others.
+    /// `kind`, `address` or `new-disk`; `role`; `unsafe` or `cleared`, for a demote that has failed.
+    /// Later versions may add others.
     pub event: String,
     /// The change in one sentence.
     pub text: String,

@@ -113,6 +113,7 @@ impl Driver {
         }
         info!(message_id = journal::CLEANED_UP, "cleaned up: handing over, then ending (exit 70)");
         let now = clock::now();
+        self.withdraw_alarms(now);
         let epoch = self.node.last_permit();
         self.node.handle_hook_outcome(now, ExecutorReport::Idle { epoch });
         let _ = self.node.handle_command(now, 0, Command::Leave);

@@ -92,7 +92,8 @@ impl Driver {
         }
     }
 
-    /// Records for the history which members left, were lost or came back, and which checks fail.
+    /// Records for the history which members left, were lost or came back, and which checks and
+    /// demotes fail.
     fn record_presence(&mut self, status: &Status) {
         let (term, wall_s) = (status.this.state_version.term, clock::wall_s());
         for member in &status.members {
@@ -111,8 +112,10 @@ impl Driver {
             let (member, event) = (name.clone(), event.to_owned());
             self.background.member_log.record(term, MemberEvent { at_s, member, event, text });
         }
-        for change in self.background.member_log.new_checks(wall_s, &status.members) {
-            self.background.member_log.record(term, change);
+        let log = &mut self.background.member_log;
+        let checks = log.new_checks(wall_s, &status.members);
+        for change in checks.into_iter().chain(log.new_demotes(wall_s, status)) {
+            log.record(term, change);
         }
     }
 

@@ -7,6 +7,7 @@ use election::{Moment, Span};
 
 use crate::elector::driver::Driver;
 use crate::elector::peers::Frame;
+use crate::elector::peers::health::Health;
 use crate::elector::peers::wire::kind;
 use crate::state::extensions::to_bytes;
 
@@ -22,8 +23,21 @@ impl Driver {
         if !is_new || !self.health_sent.plus(BETWEEN_TWO).over_when_either(now) {
             return;
         }
-        self.health_sent = now;
         let Some(health) = health.borrow_and_update().clone() else { return };
+        self.send_health_to_all(now, &health);
+    }
+
+    /// Withdraws the UNSAFE alarms at once, when nothing of this node is active and it is about to end.
+    /// The others would keep them until it returns.
+    pub(crate) fn withdraw_alarms(&mut self, now: Moment) {
+        self.background.alarm = None;
+        let Some(mut health) = self.reports.health.borrow_and_update().clone() else { return };
+        health.alarms.retain(|alarm| !alarm.is_unsafe);
+        self.send_health_to_all(now, &health);
+    }
+
+    fn send_health_to_all(&mut self, now: Moment, health: &Health) {
+        self.health_sent = now;
         let frame = Frame::new(kind::HEALTH, health.to_body(Vec::new()));
         for (name, _) in self.node.state().members.iter() {
             // If the peer is not connected, it gets this when it connects.

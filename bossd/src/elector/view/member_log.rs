@@ -4,6 +4,7 @@
 //! link does not push out everything else.
 
 mod checks;
+mod demotes;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -80,7 +81,7 @@ impl MemberLog {
             let Some(subject) = subject(&forgotten) else { continue };
             let (lasting, key) =
                 (Arc::make_mut(&mut self.lasting), key(&forgotten.member, subject));
-            if [LEFT, LOST, checks::ILL].contains(&forgotten.event.as_str()) {
+            if [LEFT, LOST, checks::ILL, demotes::UNSAFE].contains(&forgotten.event.as_str()) {
                 lasting.insert(key);
             } else {
                 lasting.remove(&key);
@@ -150,9 +151,17 @@ impl MemberLog {
     }
 }
 
-/// Returns what a change begins or ends: the absence of a member, or the failure of a check.
+/// Returns what a change begins or ends: the absence of a member, or the failure of a check or a demote.
 fn subject(change: &MemberEvent) -> Option<&str> {
-    is_presence(&change.event).then_some(change.member.as_str()).or_else(|| checks::subject(change))
+    let absence = is_presence(&change.event).then_some(change.member.as_str());
+    absence.or_else(|| checks::subject(change)).or_else(|| demotes::subject(change))
+}
+
+/// Returns the text of a change up to the name of its member, as in "check web of alpha".
+fn up_to_member(change: &MemberEvent) -> Option<&str> {
+    let of_member = format!(" of {}", change.member);
+    let at = change.text.find(&format!("{of_member} "))?;
+    Some(&change.text[..at + of_member.len()])
 }
 
 fn key(member: &str, subject: &str) -> (String, String) {

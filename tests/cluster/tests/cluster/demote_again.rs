@@ -4,6 +4,8 @@ use std::fs::{self, OpenOptions};
 use std::io::Write;
 use std::os::unix::process::ExitStatusExt;
 
+use control::history::History;
+use control::model::{Level, Status};
 use harness::{Acting, Bed, Seen, boot_ns, bossd, plan, until};
 use nix::sys::signal::{Signal, kill};
 
@@ -92,6 +94,33 @@ fn three_servers_whose_demote_fails_for_a_while_all_take_part_again() {
     }
 }
 
+/// Waits until the history of each member has these events about the job of a former boss.
+fn in_each_history(bed: &Bed, boss: &Acting, wanted: &[&str]) {
+    for index in 0..3 {
+        until(&format!("{wanted:?} in the history"), || {
+            let document = bed.client(index).history().expect("it answers");
+            let changes = serde_json::from_value::<History>(document).expect("a history").members;
+            let of_job = changes.iter().filter(|it| it.text.starts_with("the job of "));
+            let found = of_job.map(|it| (it.member.as_str(), it.event.as_str()));
+            found.eq(wanted.iter().map(|event| (boss.name.as_str(), *event))).then_some(())
+        });
+    }
+}
+
+#[test]
+fn the_history_has_a_failed_demote_and_its_end() {
+    let mut bed = Bed::prepare(&jobs());
+    for index in 0..3 {
+        does(&bed, index, "demote", FAILS);
+    }
+    bed.start_all().expect("started");
+    let boss = bed.boss();
+    fails_to_let_go(&mut bed, &boss);
+    in_each_history(&bed, &boss, &["unsafe"]);
+    cut(&bed, boss.index, false);
+    in_each_history(&bed, &boss, &["cleared", "unsafe"]);
+}
+
 #[test]
 fn a_demote_that_fails_for_a_moment_of_the_fence_window_is_no_failure() {
     let mut bed = Bed::prepare(&with_long_window(jobs()));
@@ -131,9 +160,19 @@ fn a_demote_that_fails_after_the_death_of_its_bossd_is_tried_again() {
     kill(bed.node(boss.index).executor().expect("it runs"), Signal::SIGKILL).expect("killed");
     // The first clean-up has failed.
     bed.logged(boss.index, "--clean-up --by-hand");
+    let others_are_alarmed = |bed: &mut Bed, wanted: bool| {
+        bed.until(&format!("an alarm on the others: {wanted}"), |seen| {
+            let mut others = (0..3).filter(|index| *index != boss.index);
+            let has_alarm =
+                |status: &Status| status.alarms.iter().any(|it| it.level == Level::Unsafe);
+            others.all(|index| seen[index].status().map(has_alarm) == Some(wanted)).then_some(())
+        });
+    };
+    others_are_alarmed(&mut bed, true);
     cut(&bed, boss.index, false);
     bed.gone(boss.index);
     let after = bed.boss_after(&boss);
+    others_are_alarmed(&mut bed, false);
     bed.judge(Some(&after));
 }
 

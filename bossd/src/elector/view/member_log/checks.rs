@@ -7,7 +7,7 @@ use control::history::{Entry, MemberEvent};
 use control::model::{Check, CheckState, Member};
 use election::Cause;
 
-use super::MemberLog;
+use super::{MemberLog, up_to_member};
 use crate::elector::view::checks::outcome;
 
 /// The events of a check that fails, and of one that succeeds again.
@@ -95,14 +95,9 @@ fn name_of(check: &Check, member: &Member) -> String {
     format!("check {} of {}", check.name, member.name)
 }
 
-/// Returns which check of which member a change is about: the text up to the name of the member.
+/// Returns which check of which member a change is about.
 pub(super) fn subject(change: &MemberEvent) -> Option<&str> {
-    if ![ILL, HEALTHY].contains(&change.event.as_str()) {
-        return None;
-    }
-    let of_member = format!(" of {}", change.member);
-    let at = change.text.find(&format!("{of_member} "))?;
-    Some(&change.text[..at + of_member.len()])
+    [ILL, HEALTHY].contains(&change.event.as_str()).then(|| up_to_member(change)).flatten()
 }
 
 #[cfg(test)]
