@@ -57,6 +57,8 @@ struct Memory {
     failures: Arc<AtomicU32>,
     /// A check of the file is running.
     is_checking: Arc<AtomicBool>,
+    /// The copy has had other files around it than the hook, and no demote has succeeded since.
+    is_in_doubt: Arc<AtomicBool>,
     /// All hooks of a promote share this, because they share directories.
     links: Links,
     /// The promoted file, if there is no copy.
@@ -193,9 +195,21 @@ impl Kept {
     /// Records whether a demote has succeeded. If it is repeated because of another hook, the same
     /// version is called again.
     pub fn demoted(&self, success: bool) {
-        if !success {
+        if success {
+            self.memory.is_in_doubt.store(false, Ordering::Relaxed);
+        } else {
             self.memory.failures.fetch_add(1, Ordering::Relaxed);
         }
+    }
+
+    /// Records that the copy has had other files around it than the hook.
+    pub(crate) fn doubt(&self) {
+        self.memory.is_in_doubt.store(true, Ordering::Relaxed);
+    }
+
+    /// Returns whether [`Self::doubt`] was called since the last successful demote.
+    pub(crate) fn is_in_doubt(&self) -> bool {
+        self.memory.is_in_doubt.load(Ordering::Relaxed)
     }
 
     /// Returns whether the present file should be called next. After a failed demote, the present
@@ -243,6 +257,12 @@ impl Kept {
         let now = now::look(path, self);
         self.memory.is_checking.store(false, Ordering::Release);
         Some(now)
+    }
+
+    /// Acts as if an earlier check still waited for the disk, or had ended.
+    #[cfg(test)]
+    pub(crate) fn check_hangs(&self, hangs: bool) {
+        self.memory.is_checking.store(hangs, Ordering::Release);
     }
 }
 

@@ -175,9 +175,9 @@ impl Runner {
             let (outcome, more) =
                 self.run_to_end(&call, program, may_begin, cut.as_mut(), last_lines).await;
             left.extend(more);
-            let is_in_doubt =
+            let is_unchecked =
                 matches!(found, Found::Unchecked(_)) && call.event == HookEvent::Demote;
-            if !is_in_doubt || !outcome.is_done() {
+            if !is_unchecked || !outcome.is_done() {
                 return outcome;
             }
             let compared = if was_cut.get().is_some() {
@@ -189,14 +189,8 @@ impl Runner {
                     _ = cut.as_mut() => Compared::Unknown,
                 }
             };
-            match compared {
-                Compared::Same => return outcome,
-                // A new link shows a difference without the disk.
-                Compared::Unknown if links() == links_before => {
-                    tell_unchecked(&call);
-                    return outcome;
-                }
-                Compared::Unknown | Compared::Different => {}
+            if success_counts(&call, &compared, links_before) {
+                return outcome;
             }
             if let Some(why) = was_cut.get() {
                 return HookOutcome::Killed(why.clone());
@@ -221,6 +215,25 @@ impl Runner {
             Self::Systemd(systemd) => {
                 systemd.run_to_end(call, program, may_begin, cut, last_lines).await
             }
+        }
+    }
+}
+
+/// Decides whether the success of an unchecked copy counts, and records a difference for later
+/// attempts. `links` is the count from before its start.
+fn success_counts(call: &Call, compared: &Compared, links: u32) -> bool {
+    let Some(kept) = &call.hook.kept else { return true };
+    match compared {
+        Compared::Same => true,
+        Compared::Different => {
+            kept.doubt();
+            false
+        }
+        // Both show a difference without the disk.
+        Compared::Unknown if kept.is_in_doubt() || kept.links() != links => false,
+        Compared::Unknown => {
+            tell_unchecked(call);
+            true
         }
     }
 }

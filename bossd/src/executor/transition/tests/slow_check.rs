@@ -5,6 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::sync::mpsc::{Sender, channel};
 
 use super::*;
+use crate::hooks::kept::Kept;
 
 /// Ends the job if the file next to the hook says that it runs. A demote lasts until it may go on.
 const BY_PID_FILE: &str = "d=${0%/*}/..
@@ -58,6 +59,11 @@ async fn succeeds_with_late_check(queue: &mut Queue, busy: Sender<()>) -> bool {
     std::fs::write(queue.bench.path("go"), "go").expect("ours");
     let Some(Outcome::Demoted { success }) = queue.next().await else { panic!("no demote") };
     success
+}
+
+fn kept(queue: &Queue) -> Kept {
+    let log = queue.transitions.started.as_ref().expect("a promote").borrow();
+    log.started().iter().find_map(|hook| hook.kept.clone()).expect("a copy")
 }
 
 /// Lets everyone change the hook and its copy, so that a check refuses both.
@@ -135,6 +141,47 @@ fn a_demote_fails_if_its_copy_has_missed_a_file_and_no_second_call_is_permitted(
         open_to_all(&queue.bench);
         assert!(!succeeds_with_late_check(&mut queue, busy).await);
         assert_eq!(queue.bench.lines("log"), ["idle"]);
+    });
+}
+
+#[test]
+fn a_copy_that_has_missed_a_file_does_not_count_while_the_disk_does_not_answer() {
+    with_one_thread(async {
+        let bench = Bench::new();
+        bench.touch("later");
+        let (mut queue, first) = promoted_and_busy(bench).await;
+        queue.bench.touch("job.pid");
+        let closed = queue.bench.path("").metadata().expect("ours").permissions();
+        open_to_all(&queue.bench);
+        assert!(!succeeds_with_late_check(&mut queue, first).await);
+        std::fs::set_permissions(queue.bench.path(""), closed).expect("ours");
+
+        kept(&queue).check_hangs(true);
+        queue.demote(3, Span::from_millis(500), true);
+        assert!(matches!(queue.next().await, Some(Outcome::Demoted { success: false })));
+
+        kept(&queue).check_hangs(false);
+        queue.demote(3, LONG, true);
+        assert!(matches!(queue.next().await, Some(Outcome::Demoted { success: true })));
+        assert_eq!(queue.bench.lines("log").last().expect("a line"), "stopped");
+    });
+}
+
+#[test]
+fn a_new_link_calls_the_copy_again_even_if_the_disk_does_not_answer() {
+    with_one_thread(async {
+        let bench = Bench::new();
+        bench.touch("later");
+        let (mut queue, busy) = promoted_and_busy(bench).await;
+        queue.bench.touch("job.pid");
+        kept(&queue).check_hangs(true);
+        drop(busy);
+        queue.demote(3, LONG, true);
+        queue.logged("idle").await;
+        kept(&queue).show_neighbours(&queue.bench.path("hooks.d/10-a"));
+        std::fs::write(queue.bench.path("go"), "go").expect("ours");
+        assert!(matches!(queue.next().await, Some(Outcome::Demoted { success: true })));
+        assert_eq!(queue.bench.lines("log"), ["idle", "stopped"]);
     });
 }
 
