@@ -9,7 +9,7 @@ use super::Driver;
 use super::peer_frames::confirmed_off;
 use crate::elector::peers::{Frame, wire};
 use crate::ipc::ToExecutor;
-use crate::{journal, sysexits};
+use crate::{clock, journal, sysexits};
 
 /// A message and its frame.
 type Encoded = (Envelope, Frame);
@@ -76,6 +76,7 @@ impl Driver {
                 let gone = self.executor_gone;
                 self.end = Some(if gone { sysexits::SOFTWARE } else { sysexits::OK });
                 if !gone {
+                    self.withdraw_alarms(clock::now());
                     self.send_leaving();
                 }
             }

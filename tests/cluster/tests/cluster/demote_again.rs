@@ -37,6 +37,15 @@ fn is_stuck(seen: &Seen) -> Option<bool> {
     Some(seen.status()?.posture.reasons.iter().any(|text| text.contains("the demote failed")))
 }
 
+/// Waits until both other members show an UNSAFE alarm, or until neither does.
+fn others_are_alarmed(bed: &mut Bed, boss: &Acting, wanted: bool) {
+    bed.until(&format!("an alarm on the others: {wanted}"), |seen| {
+        let mut others = (0..3).filter(|index| *index != boss.index);
+        let has_alarm = |status: &Status| status.alarms.iter().any(|it| it.level == Level::Unsafe);
+        others.all(|index| seen[index].status().map(has_alarm) == Some(wanted)).then_some(())
+    });
+}
+
 fn by_hand(bed: &Bed, index: usize) -> (Option<i32>, String) {
     let mut command = bed.node(index).command(&bossd());
     command.arg("--config").arg(bed.node(index).config()).args(["--clean-up", "--by-hand"]);
@@ -160,19 +169,29 @@ fn a_demote_that_fails_after_the_death_of_its_bossd_is_tried_again() {
     kill(bed.node(boss.index).executor().expect("it runs"), Signal::SIGKILL).expect("killed");
     // The first clean-up has failed.
     bed.logged(boss.index, "--clean-up --by-hand");
-    let others_are_alarmed = |bed: &mut Bed, wanted: bool| {
-        bed.until(&format!("an alarm on the others: {wanted}"), |seen| {
-            let mut others = (0..3).filter(|index| *index != boss.index);
-            let has_alarm =
-                |status: &Status| status.alarms.iter().any(|it| it.level == Level::Unsafe);
-            others.all(|index| seen[index].status().map(has_alarm) == Some(wanted)).then_some(())
-        });
-    };
-    others_are_alarmed(&mut bed, true);
+    others_are_alarmed(&mut bed, &boss, true);
     cut(&bed, boss.index, false);
     bed.gone(boss.index);
     let after = bed.boss_after(&boss);
-    others_are_alarmed(&mut bed, false);
+    others_are_alarmed(&mut bed, &boss, false);
+    bed.judge(Some(&after));
+}
+
+#[test]
+fn a_stop_whose_demote_succeeds_late_leaves_no_alarm() {
+    let mut bed = Bed::prepare(&jobs());
+    for index in 0..3 {
+        does(&bed, index, "demote", FAILS);
+    }
+    bed.start_all().expect("started");
+    let boss = bed.boss();
+    cut(&bed, boss.index, true);
+    bed.node(boss.index).stop();
+    others_are_alarmed(&mut bed, &boss, true);
+    cut(&bed, boss.index, false);
+    bed.gone(boss.index);
+    let after = bed.boss_after(&boss);
+    others_are_alarmed(&mut bed, &boss, false);
     bed.judge(Some(&after));
 }
 
