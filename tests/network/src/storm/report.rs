@@ -204,6 +204,7 @@ impl fmt::Display for Report {
                 format!("{} ms (median {middle} ms)", counted.last().copied().unwrap_or(0)),
             ),
             ("bound by bossd --check, at worst", format!("{} ms", self.bounds.worst_ms)),
+            ("bound of this storm (a pair adds its store)", format!("{} ms", self.worst_ms())),
             (
                 "this machine stood still, for more than 20 ms",
                 format!("{stalls} times, {} ms", ms(stalled_ns)),
