@@ -97,7 +97,8 @@ pub(super) enum Compared {
 }
 
 /// Compares the neighbours of an unchecked copy whose demote has succeeded with this time `left`.
-/// `links` is their count from before its start.
+/// `links` is their count from before its start. A difference is recorded, and missing links are
+/// made: the copies of other hooks and a later process use them too.
 pub(super) async fn compare(call: &Call, links: u32, left: Span) -> Compared {
     let compared = async {
         loop {
@@ -122,7 +123,12 @@ fn compare_now(hook: &Hook, links: u32) -> Option<Compared> {
     kept.look(hook.script())?;
     Some(match kept.had_other_neighbours(hook.script(), links) {
         Ok(false) => Compared::Same,
-        Ok(true) => Compared::Different,
+        Ok(true) => {
+            // First, because the disk may stop answering before the links are made.
+            kept.doubt();
+            kept.show_neighbours(hook.script());
+            Compared::Different
+        }
         Err(_) => Compared::Unknown,
     })
 }

@@ -219,16 +219,13 @@ impl Runner {
     }
 }
 
-/// Decides whether the success of an unchecked copy counts, and records a difference for later
-/// attempts. `links` is the count from before its start.
+/// Decides whether the success of an unchecked copy counts. `links` is the count from before its
+/// start.
 fn success_counts(call: &Call, compared: &Compared, links: u32) -> bool {
     let Some(kept) = &call.hook.kept else { return true };
     match compared {
         Compared::Same => true,
-        Compared::Different => {
-            kept.doubt();
-            false
-        }
+        Compared::Different => false,
         // Both show a difference without the disk.
         Compared::Unknown if kept.is_in_doubt() || kept.links() != links => false,
         Compared::Unknown => {

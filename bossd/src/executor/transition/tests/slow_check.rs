@@ -157,13 +157,28 @@ fn a_copy_that_has_missed_a_file_does_not_count_while_the_disk_does_not_answer()
         std::fs::set_permissions(queue.bench.path(""), closed).expect("ours");
 
         kept(&queue).check_hangs(true);
-        queue.demote(3, Span::from_millis(500), true);
-        assert!(matches!(queue.next().await, Some(Outcome::Demoted { success: false })));
-
+        queue.demote(3, LONG, true);
+        // The third line shows that the second success has not counted.
+        eventually(|| queue.bench.lines("log").len() >= 3).await;
         kept(&queue).check_hangs(false);
+        assert!(matches!(queue.next().await, Some(Outcome::Demoted { success: true })));
+        assert!(!kept(&queue).is_in_doubt());
+    });
+}
+
+/// Other hooks and a later process use the same links, but know of no comparison.
+#[test]
+fn a_comparison_links_the_file_that_the_copy_has_missed() {
+    with_one_thread(async {
+        let bench = Bench::new();
+        bench.touch("later");
+        let (mut queue, busy) = promoted_and_busy(bench).await;
+        queue.bench.touch("job.pid");
+        assert_eq!(demoted_with_late_check(&mut queue, busy).await, ["idle", "stopped"]);
+        kept(&queue).check_hangs(true);
         queue.demote(3, LONG, true);
         assert!(matches!(queue.next().await, Some(Outcome::Demoted { success: true })));
-        assert_eq!(queue.bench.lines("log").last().expect("a line"), "stopped");
+        assert_eq!(queue.bench.lines("log"), ["idle", "stopped", "stopped"]);
     });
 }
 
