@@ -13,7 +13,7 @@ use tracing::info;
 
 use super::Driver;
 use crate::clock;
-use crate::config::{can_be_applied, canonical_of, differences};
+use crate::config::{can_be_applied, canonical_of, differences, is_order};
 use crate::elector::control::{Access, ReloadRequest};
 use crate::elector::look_ups::LookUps;
 use crate::elector::prepare::{Before, Prepared, prepare};
@@ -172,7 +172,9 @@ impl Driver {
                 )
             }
         };
-        let differing = differences(&agreed, self.background.file());
+        let mut differing = differences(&agreed, self.background.file());
+        // The order in the file counts only at the first start, and no command changes it.
+        differing.retain(|(key, _, _)| state.is_unborn() || !is_order(key));
         let changes = differing.into_iter().map(|(key, old, new)| {
             let (effect, why) = judge(&key);
             Change { key, old, new, effect, why: Some(why.to_owned()) }

@@ -101,6 +101,18 @@ fn a_reload_takes_what_it_can_and_tells_what_needs_a_restart_or_is_the_clusters(
 }
 
 #[test]
+fn a_reload_names_a_new_member_of_the_file_but_not_the_places_that_it_shifts() {
+    let mut bed = Bed::start(&three());
+    let boss = bed.boss();
+    let cluster = bed.node(boss.index).config();
+    let text = fs::read_to_string(&cluster).expect("read");
+    let first = "[[member]]\nname = \"new\"\naddress = \"127.0.0.1:9\"\n\n[[member]]";
+    fs::write(&cluster, text.replacen("[[member]]", first, 1)).expect("written");
+    assert_eq!(effects(&reload(&bed, boss.index)), [("member.new", Effect::Cluster)]);
+    bed.judge(Some(&boss));
+}
+
+#[test]
 fn a_fault_anywhere_changes_nothing_and_each_is_told_with_its_place() {
     let mut bed = Bed::start(&three());
     let boss = bed.boss();
