@@ -19,6 +19,15 @@ pub(crate) fn alone(test: impl FnOnce()) {
     assert!(again.status.success() && said.contains("1 passed"), "{said}");
 }
 
+/// Does some work, and returns what this thread has logged meanwhile. Use it in a test that runs
+/// [`alone`]: a line that another test reaches first stays switched off.
+pub(crate) fn logged(work: impl FnOnce()) -> String {
+    let file = tempfile::NamedTempFile::new().expect("a file");
+    let log = tracing_subscriber::fmt().with_writer(file.reopen().expect("ours")).finish();
+    tracing::subscriber::with_default(log, work);
+    std::fs::read_to_string(file).expect("ours")
+}
+
 /// Does some work on a runtime of its own, and returns how often its thread waited meanwhile. The number
 /// is exact only in a test that runs [`alone`]: signals for other tests wake every runtime.
 pub(crate) fn waits(work: impl Future<Output = ()>) -> usize {

@@ -57,7 +57,7 @@ impl HookProgram {
 #[derive(Debug)]
 pub(super) enum Found {
     Checked(HookProgram),
-    /// The copy, because the check had no result in time.
+    /// The copy, because the check had no result in time, or the disk has failed.
     Unchecked(HookProgram),
 }
 
@@ -69,7 +69,10 @@ pub(super) async fn find(call: &Call, patience: Span) -> Result<Found, String> {
     let looked = tokio::task::spawn_blocking(move || {
         let now = look(&hook)?;
         let program = choose(&hook, event, now.clone())?;
-        Ok(if now.is_some() { Found::Checked(program) } else { Found::Unchecked(program) })
+        Ok(match now {
+            None | Some(Now::Unreadable(_)) => Found::Unchecked(program),
+            Some(_) => Found::Checked(program),
+        })
     });
     let look = async { looked.await.unwrap_or_else(|error| Err(error.to_string())) };
     match copy {

@@ -1,7 +1,7 @@
 //! Detects how the file of a hook has changed since it was kept, and describes it for the operator.
 
 use std::fs;
-use std::io::Read;
+use std::io::{self, ErrorKind, Read};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
@@ -20,20 +20,21 @@ pub enum Now {
     NotExecutable,
     /// There is no file with its name.
     Gone,
+    /// The disk reports this error, so nothing is known.
+    Unreadable(String),
 }
 
 /// Checks the file. This waits for the disk, because it reads the content, as a start would.
 pub(super) fn look(path: &Path, kept: &Kept) -> Now {
-    match path.metadata() {
-        Ok(meta) if is_kept(path, &meta, kept) => {
-            if may_start(&meta, kept) {
-                Now::Same
-            } else {
-                Now::NotExecutable
-            }
+    let found = path.metadata().and_then(|meta| Ok((is_kept(path, &meta, kept)?, meta)));
+    match found {
+        Ok((true, meta)) if may_start(&meta, kept) => Now::Same,
+        Ok((true, _)) => Now::NotExecutable,
+        Ok((false, _)) => renamed(path, kept).unwrap_or(Now::Different),
+        Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => {
+            renamed(path, kept).unwrap_or(Now::Gone)
         }
-        Ok(_) => renamed(path, kept).unwrap_or(Now::Different),
-        Err(_) => renamed(path, kept).unwrap_or(Now::Gone),
+        Err(error) => renamed(path, kept).unwrap_or_else(|| Now::Unreadable(error.to_string())),
     }
 }
 
@@ -53,6 +54,9 @@ impl Now {
                 ("is not executable any more".to_owned(), format!("Make it so (chmod +x {hook})"))
             }
             Self::Gone => ("is not there any more".to_owned(), "Put it back".to_owned()),
+            Self::Unreadable(error) => {
+                (format!("has become unreadable ({error})"), "Check its path and disk".to_owned())
+            }
         };
         let then = if has_copy || matches!(self, Self::Renamed(_)) {
             "its demote will call the version that was promoted"
@@ -67,27 +71,24 @@ impl Now {
 }
 
 /// Compares the content, because a package that is installed again brings the same content in a new
-/// file.
-fn is_kept(path: &Path, meta: &fs::Metadata, kept: &Kept) -> bool {
+/// file. Fails if the file at `path` cannot be read.
+fn is_kept(path: &Path, meta: &fs::Metadata, kept: &Kept) -> io::Result<bool> {
     if !meta.is_file() || meta.size() != kept.identity.size {
-        return false;
+        return Ok(false);
     }
-    match &kept.copy {
-        Some(copy) => {
-            text(path, meta.size()).is_some_and(|now| text(copy, meta.size()) == Some(now))
-        }
-        None => Identity::of(meta) == kept.identity,
-    }
+    let Some(copy) = &kept.copy else { return Ok(Identity::of(meta) == kept.identity) };
+    let now = text(path, meta.size())?;
+    Ok(text(copy, meta.size()).is_ok_and(|before| before == now))
 }
 
 fn may_start(meta: &fs::Metadata, kept: &Kept) -> bool {
     kept.is_argument || meta.mode() & 0o111 != 0
 }
 
-fn text(path: &Path, size: u64) -> Option<Vec<u8>> {
+fn text(path: &Path, size: u64) -> io::Result<Vec<u8>> {
     let mut text = Vec::new();
-    fs::File::open(path).ok()?.take(size + 1).read_to_end(&mut text).ok()?;
-    Some(text)
+    fs::File::open(path)?.take(size + 1).read_to_end(&mut text)?;
+    Ok(text)
 }
 
 /// Searches the directory for the same file under another name.
@@ -100,7 +101,7 @@ fn renamed(path: &Path, kept: &Kept) -> Option<Now> {
             && meta.is_ok_and(|meta| {
                 (meta.dev(), meta.ino()) == (kept.identity.device, kept.identity.inode)
                     && may_start(&meta, kept)
-                    && is_kept(other, &meta, kept)
+                    && is_kept(other, &meta, kept).unwrap_or(false)
             })
     })?;
     Some(Now::Renamed(to))

@@ -107,6 +107,12 @@ fn a_changed_or_removed_hook_is_reported_with_the_remedy() {
     chmod(&path, 0o644);
     assert_eq!(now(&hook), Now::NotExecutable);
     assert!(told().contains("chmod +x"), "{}", told());
+
+    // This fails like a broken disk.
+    fs::remove_file(&path).expect("ours");
+    std::os::unix::fs::symlink(&path, &path).expect("ours");
+    assert!(matches!(now(&hook), Now::Unreadable(_)));
+    assert!(told().contains("has become unreadable (Too many levels"), "{}", told());
 }
 
 #[test]

@@ -1,4 +1,5 @@
-//! A demote whose check of the hook's file comes late, as on a busy host. It runs the copy of the hook.
+//! A demote whose check of the hook's file comes late, as on a busy host, or fails. It runs the copy of
+//! the hook.
 
 use std::fs::Permissions;
 use std::os::unix::fs::PermissionsExt;
@@ -6,6 +7,7 @@ use std::sync::mpsc::{Sender, channel};
 
 use super::*;
 use crate::hooks::kept::Kept;
+use crate::testing::{alone, logged};
 
 /// Ends the job if the file next to the hook says that it runs. A demote lasts until it may go on.
 const BY_PID_FILE: &str = "d=${0%/*}/..
@@ -209,13 +211,69 @@ fn a_copy_that_has_missed_nothing_needs_no_permission_for_a_second_call() {
     });
 }
 
+/// A part of the warning for a success without a comparison.
+const NOT_COMPARED: &str = "check that its job has ended";
+
 #[test]
-fn the_success_of_a_copy_counts_if_the_check_never_ends() {
+fn the_success_of_a_copy_counts_with_a_warning_if_the_check_never_ends() {
+    alone(|| {
+        let log = logged(|| {
+            with_one_thread(async {
+                let (mut queue, _busy) = promoted_and_busy(Bench::new()).await;
+                std::fs::write(queue.bench.path("go"), "go").expect("ours");
+                queue.demote(3, LONG, true);
+                assert!(matches!(queue.next().await, Some(Outcome::Demoted { success: true })));
+                assert_eq!(queue.bench.lines("log"), ["stopped"]);
+            });
+        });
+        assert!(log.contains(NOT_COMPARED), "{log}");
+    });
+}
+
+/// Promotes a hook whose pid file comes later, in its own directory. Then each access to that directory
+/// fails, as on a broken disk: it is a link to itself.
+async fn promoted_and_unreadable() -> Queue {
+    let bench = Bench::new();
+    bench.hook("10-a", &BY_PID_FILE.replace("/..", ""));
+    for file in ["log", "go", "later"] {
+        bench.touch(file);
+    }
+    let mut queue = Queue::new(bench);
+    queue.permit(3);
+    assert!(matches!(queue.next().await, Some(Outcome::Promoted { success: true, .. })));
+    tokio::task::spawn_blocking(|| ()).await.expect("it runs after the links are renewed");
+    queue.bench.touch("hooks.d/job.pid");
+    std::fs::rename(queue.bench.path("hooks.d"), queue.bench.path("away")).expect("ours");
+    std::os::unix::fs::symlink("hooks.d", queue.bench.path("hooks.d")).expect("ours");
+    queue
+}
+
+#[test]
+fn a_copy_that_has_missed_a_file_during_an_error_of_the_disk_is_called_again() {
     with_one_thread(async {
-        let (mut queue, _busy) = promoted_and_busy(Bench::new()).await;
-        std::fs::write(queue.bench.path("go"), "go").expect("ours");
+        let mut queue = promoted_and_unreadable().await;
         queue.demote(3, LONG, true);
+        queue.logged("idle").await;
+        tokio::task::spawn_blocking(|| ()).await.expect("it runs after the check");
+        std::fs::remove_file(queue.bench.path("hooks.d")).expect("ours");
+        std::fs::rename(queue.bench.path("away"), queue.bench.path("hooks.d")).expect("ours");
+        std::fs::write(queue.bench.path("go"), "go").expect("ours");
         assert!(matches!(queue.next().await, Some(Outcome::Demoted { success: true })));
-        assert_eq!(queue.bench.lines("log"), ["stopped"]);
+        assert_eq!(queue.bench.lines("log"), ["idle", "stopped"]);
+    });
+}
+
+#[test]
+fn the_success_of_a_copy_counts_with_a_warning_if_the_disk_keeps_failing() {
+    alone(|| {
+        let log = logged(|| {
+            with_one_thread(async {
+                let mut queue = promoted_and_unreadable().await;
+                std::fs::write(queue.bench.path("go"), "go").expect("ours");
+                queue.demote(3, LONG, true);
+                assert!(matches!(queue.next().await, Some(Outcome::Demoted { success: true })));
+            });
+        });
+        assert!(log.contains(NOT_COMPARED), "{log}");
     });
 }
