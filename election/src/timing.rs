@@ -109,7 +109,7 @@ impl Timing {
             Profile::Fast => (20, 100, 50, 5, 2),
             Profile::Lan => (80, 400, 800, 15, 5),
             Profile::Vm => (300, 1_500, 1_500, 25, 5),
-            Profile::Pair => (150, 1_500, 800, 25, 5),
+            Profile::Pair => (100, 1_400, 800, 25, 5),
             Profile::Wan => (500, 3_000, 2_000, 250, 5),
         };
         Self {
@@ -296,7 +296,7 @@ mod tests {
         assert!((170..=200).contains(&worst_ms(Profile::Fast)), "{}", worst_ms(Profile::Fast));
         assert!((1_250..=1_400).contains(&worst_ms(Profile::Lan)), "{}", worst_ms(Profile::Lan));
         assert!((3_050..=3_200).contains(&worst_ms(Profile::Vm)), "{}", worst_ms(Profile::Vm));
-        assert!((2_500..=2_650).contains(&worst_ms(Profile::Pair)), "{}", worst_ms(Profile::Pair));
+        assert!((2_400..2_500).contains(&worst_ms(Profile::Pair)), "{}", worst_ms(Profile::Pair));
         assert!((5_700..=6_100).contains(&worst_ms(Profile::Wan)), "{}", worst_ms(Profile::Wan));
     }
 
