@@ -264,6 +264,22 @@ fn a_copy_that_has_missed_a_file_during_an_error_of_the_disk_is_called_again() {
 }
 
 #[test]
+fn a_demote_succeeds_if_only_the_file_of_its_hook_stays_unreadable() {
+    with_one_thread(async {
+        let mut queue = promoted_and_unreadable().await;
+        std::fs::remove_file(queue.bench.path("hooks.d")).expect("ours");
+        std::fs::rename(queue.bench.path("away"), queue.bench.path("hooks.d")).expect("ours");
+        std::fs::remove_file(queue.bench.path("hooks.d/10-a")).expect("ours");
+        std::os::unix::fs::symlink("10-a", queue.bench.path("hooks.d/10-a")).expect("ours");
+        std::fs::write(queue.bench.path("go"), "go").expect("ours");
+        queue.demote(3, LONG, true);
+        assert!(matches!(queue.next().await, Some(Outcome::Demoted { success: true })));
+        let log = queue.bench.lines("log");
+        assert!(log.contains(&"stopped".to_owned()) && log.len() <= 2, "{log:?}");
+    });
+}
+
+#[test]
 fn the_success_of_a_copy_counts_with_a_warning_if_the_disk_keeps_failing() {
     alone(|| {
         let log = logged(|| {
