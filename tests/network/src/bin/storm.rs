@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use anyhow::{Context, bail};
 use clap::Parser;
 use network::obstacle;
-use network::storm::{Forecast, Storm, keep};
+use network::storm::{Forecast, Profile, Storm, keep};
 
 /// Inflicts random faults on a cluster for some minutes.
 #[derive(Parser)]
@@ -26,6 +26,9 @@ struct Arguments {
     /// The same as --hosts 2.
     #[arg(long, conflicts_with = "hosts")]
     pair: bool,
+    /// The timing profile. With `pair`, faults last twice as long, and so all durations above double.
+    #[arg(long, value_enum, default_value_t)]
+    profile: Profile,
     /// Directory for all logs if the storm fails.
     #[arg(long, default_value = "storm-logs")]
     logs: PathBuf,
@@ -43,6 +46,10 @@ fn main() -> anyhow::Result<ExitCode> {
     if ![2, 3, 5].contains(&hosts) {
         bail!("a storm has 2, 3 or 5 hosts");
     }
+    let profile = arguments.profile;
+    if profile == Profile::Pair && hosts != 2 {
+        bail!("the profile `pair` needs --pair");
+    }
     match obstacle() {
         Some(why) if arguments.possible => {
             println!("{why}");
@@ -53,7 +60,7 @@ fn main() -> anyhow::Result<ExitCode> {
         None => {}
     }
     let seed = arguments.seed.unwrap_or_else(|| harness::boot_ns() % 1_000_000);
-    let forecast = Forecast { minutes: arguments.minutes, seed, hosts };
+    let forecast = Forecast { minutes: arguments.minutes, seed, hosts, profile };
     let (report, storm) = Storm::run(forecast, !arguments.quiet);
     println!("\n{report}");
     if report.holds() {
@@ -63,9 +70,11 @@ fn main() -> anyhow::Result<ExitCode> {
         .with_context(|| format!("cannot write to {}", arguments.logs.display()))?;
     println!(
         "All logs are in {}, all.log has them in one line of time. Again:\n    \
-         cargo run --release -p network --bin storm -- --minutes {} --seed {seed} --hosts {hosts}",
+         cargo run --release -p network --bin storm -- --minutes {} --seed {seed} --hosts {hosts} \
+         --profile {}",
         arguments.logs.display(),
-        arguments.minutes
+        arguments.minutes,
+        profile.name()
     );
     Ok(ExitCode::FAILURE)
 }

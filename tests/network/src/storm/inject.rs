@@ -115,7 +115,7 @@ impl Storm {
         self.pass(pass);
     }
 
-    /// Freezes processes for longer than a lease, and often for longer than the next boss waits.
+    /// Freezes processes, mostly for longer than a lease, and often until there is another boss.
     pub(super) fn freeze(&mut self, host: usize, target: Target, most_ms: u64) {
         let freeze = self.random.between(450, most_ms);
         self.signal(host, target, Signal::SIGSTOP);

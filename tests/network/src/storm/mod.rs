@@ -32,6 +32,7 @@ use nix::sys::signal::Signal;
 pub use account::{Account, Gap};
 pub use fault::Fault;
 pub use keep::keep;
+pub use plan::Profile;
 pub use report::Report;
 
 use deck::Deck;
@@ -56,6 +57,14 @@ pub struct Forecast {
     pub seed: u64,
     /// Number of hosts. Two have a record in a store.
     pub hosts: usize,
+    pub profile: Profile,
+}
+
+impl Forecast {
+    /// Returns the length of a storm with the profile `lan` that has time for as many faults.
+    fn minutes_of_lan(self) -> u64 {
+        self.minutes / self.profile.stretch()
+    }
 }
 
 /// A running storm.
@@ -69,6 +78,7 @@ pub struct Storm {
     /// With the record that is the third vote of two hosts.
     store: Option<RemoteStore>,
     site: Site,
+    profile: Profile,
     names: Names,
     random: Random,
     account: Account,
@@ -89,7 +99,7 @@ impl Storm {
         let mut storm = Self::prepare(forecast, tell);
         let length_ns = forecast.minutes * MINUTE_NS;
         let mut deck = Deck::new(forecast.seed, forecast.hosts);
-        let rounds = (forecast.minutes / ROUND_MINUTES).max(1);
+        let rounds = (forecast.minutes_of_lan() / ROUND_MINUTES).max(1);
         let each_ns = length_ns / (rounds * deck.kinds() as u64);
         storm.settle();
         for number in 1.. {
@@ -106,7 +116,7 @@ impl Storm {
                 storm.settle();
                 // A storm that is late has no time for a pause.
                 let due_ns = storm.begun_ns + number * each_ns;
-                storm.pass(pause.min(due_ns.saturating_sub(boot_ns()) / 1_000_000));
+                storm.pause(pause.min(due_ns.saturating_sub(boot_ns()) / 1_000_000));
             }
         }
         storm.settle();
@@ -125,7 +135,7 @@ impl Storm {
             service_manager: true,
             ..Options::default()
         };
-        let mut site = Site::prepare(&plan::plan(forecast.hosts), options);
+        let mut site = Site::prepare(&plan::plan(forecast.hosts, forecast.profile), options);
         let names = Names::give(&site).unwrap_or_else(|why| panic!("{why}"));
         let disks = Disks::mount(&site).unwrap_or_else(|why| panic!("{why}"));
         let systemd = ServiceManagers::start(&site);
@@ -140,6 +150,7 @@ impl Storm {
             neighbours,
             store: remote,
             site,
+            profile: forecast.profile,
             names,
             random: Random::new(forecast.seed),
             account: Account::default(),
@@ -150,7 +161,7 @@ impl Storm {
             begun_ns: 0,
             failure: None,
             tell,
-            hurries: forecast.minutes < ROUND_MINUTES,
+            hurries: forecast.minutes_of_lan() < ROUND_MINUTES,
         };
         storm.settle();
         storm.await_record();
@@ -175,8 +186,13 @@ impl Storm {
         self.account.strikes.push(boot_ns());
     }
 
-    /// Sleeps, and meanwhile does the work of a service manager.
+    /// Lets a fault last. The time is that for the profile `lan`.
     fn pass(&mut self, milliseconds: u64) {
+        self.pause(milliseconds * self.profile.stretch());
+    }
+
+    /// Sleeps, and meanwhile does the work of a service manager.
+    fn pause(&mut self, milliseconds: u64) {
         let end_ns = boot_ns() + milliseconds * 1_000_000;
         while boot_ns() < end_ns {
             self.supervise();
@@ -191,7 +207,7 @@ impl Storm {
         self.pass(milliseconds);
     }
 
-    /// Waits for a limited time until `found` returns something; meanwhile acts as [`Storm::pass`].
+    /// Waits for a limited time until `found` returns something; meanwhile acts as [`Storm::pause`].
     fn wait<T>(
         &mut self,
         limit_ms: u64,
@@ -283,7 +299,7 @@ impl Storm {
 
     /// Returns the node that reports to be boss, if there is one within a limited time.
     fn boss(&mut self) -> Option<Acting> {
-        self.wait(BOSS_MS, |storm| harness::acting(&storm.seen()))
+        self.wait(BOSS_MS * self.profile.stretch(), |storm| harness::acting(&storm.seen()))
     }
 
     /// Undoes whatever a fault left, and waits until all nodes agree on a boss and on the members

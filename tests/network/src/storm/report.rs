@@ -157,18 +157,19 @@ impl Report {
 
     /// Returns how often this storm must inflict each fault, or 0 if it is too short for all of them.
     fn rounds(&self) -> usize {
-        let minutes = self.forecast.minutes.min(WHOLE_MINUTES as u64);
+        let minutes = self.forecast.minutes_of_lan().min(WHOLE_MINUTES as u64);
         usize::try_from(minutes / ROUND_MINUTES).unwrap_or(0)
     }
 
     fn owed(&self) -> usize {
-        usize::try_from(self.forecast.minutes).map_or(WHOLE_MINUTES, |it| it.min(WHOLE_MINUTES))
+        usize::try_from(self.forecast.minutes_of_lan())
+            .map_or(WHOLE_MINUTES, |it| it.min(WHOLE_MINUTES))
     }
 }
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Forecast { seed, hosts, .. } = self.forecast;
+        let Forecast { seed, hosts, profile, .. } = self.forecast;
         let ms = |ns: u64| ns / 1_000_000;
         writeln!(f, "| fault | of PROTOCOL.md 10 | times |\n|---|---|---|")?;
         for (fault, count) in &self.counts {
@@ -188,7 +189,7 @@ impl fmt::Display for Report {
         let (stalls, stalled_ns) = self.stalls;
         let injected: usize = self.counts.iter().map(|(_, count)| count).sum();
         let rows = [
-            ("seed, hosts", format!("{seed}, {hosts}")),
+            ("seed, hosts, profile", format!("{seed}, {hosts}, {}", profile.name())),
             ("lasted", format!("{:.1} minutes", self.lasted_ns as f64 / 60e9)),
             ("faults", injected.to_string()),
             ("promotions", self.promotions.to_string()),
@@ -239,6 +240,7 @@ const MOST_BETWEEN_LOOKS_MS: u64 = 50;
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::storm::Profile;
     use harness::judge::parse;
 
     const MS: u64 = 1_000_000;
@@ -252,7 +254,7 @@ mod tests {
             format!("{promote} a promote {epoch} start\n{demote} a demote {epoch} end\n")
         });
         Found {
-            forecast: Forecast { minutes: 10, seed: 1, hosts: 5 },
+            forecast: Forecast { minutes: 10, seed: 1, hosts: 5, profile: Profile::Lan },
             whole: Stretch { from_ns: 0, to_ns: at(30, 0) },
             account: Account::default(),
             injected,
@@ -345,11 +347,21 @@ mod tests {
     }
 
     #[test]
+    fn a_storm_with_longer_faults_has_twice_the_time_for_them() {
+        let once = once();
+        let mut storm = found(&once);
+        storm.forecast.profile = Profile::Pair;
+        assert_eq!(problems(&storm), "");
+        storm.forecast.minutes = 20;
+        assert!(problems(&storm).contains("power loss: 1 times, not 2"));
+    }
+
+    #[test]
     fn a_short_storm_with_two_hosts_needs_a_third_of_the_faults() {
         let once: Vec<_> = Fault::ALL.into_iter().filter(|fault| fault.fits(2)).collect();
         let wanted = once.len() * 3 / 4 / 3;
         let mut storm = found(&once[..wanted]);
-        storm.forecast = Forecast { minutes: 2, seed: 1, hosts: 2 };
+        storm.forecast = Forecast { minutes: 2, hosts: 2, ..storm.forecast };
         assert_eq!(problems(&storm), "");
         storm.injected = &once[..wanted - 1];
         assert_eq!(problems(&storm), format!("{} different faults, not {wanted}", wanted - 1));

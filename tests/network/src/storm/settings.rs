@@ -54,7 +54,8 @@ impl Storm {
     fn other_timing(&mut self, boss: &Acting) {
         let usual = self.site.node(boss.index).config();
         let text = fs::read_to_string(&usual).expect("our own file");
-        let other = text.replace("profile = \"lan\"", "profile = \"lan\"\nlease = \"340ms\"");
+        let (line, lease) = (self.profile.line(), self.profile.shorter_lease());
+        let other = text.replace(&line, &format!("{line}\nlease = \"{lease}\""));
         assert_ne!(text, other, "the plan has another profile");
         let file = self.site.dir().join("other.toml");
         fs::write(&file, other).expect("our own directory");
