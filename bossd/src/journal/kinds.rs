@@ -164,6 +164,8 @@ kinds! {
     HOOK_SUCCEEDED = "eb0126723e444f4ab12b310a08745dfd";
     /// The copy of a hook has demoted, and the files around it could not be compared.
     COPY_UNCHECKED = "7d8b635ec1a840438a53cfe448362f8b";
+    /// The copy of a hook may have missed a file, and the files around it could not be compared again.
+    COPY_IN_DOUBT = "6f5bb4e5710847598ecc102a5dc504e4";
     /// A hook call has failed.
     HOOK_FAILED = "7e200f9072784818988f28b27c2384db";
     /// A process of a hook does not end.

@@ -95,8 +95,8 @@ pub(super) enum Compared {
     Same,
     /// It had others, so it may have missed a pid file, or removed only the link to a file.
     Different,
-    /// The disk has failed, or has not answered in time.
-    Unknown,
+    /// The disk has failed, with this directory and error, or has not answered in time.
+    Unknown(Option<String>),
 }
 
 /// Compares the neighbours of an unchecked copy whose demote has succeeded with this time `left`.
@@ -115,8 +115,8 @@ pub(super) async fn compare(call: &Call, links: u32, left: Span) -> Compared {
     };
     tokio::select! {
         biased;
-        compared = compared => compared.unwrap_or(Compared::Unknown),
-        _ = clock::pause(patience_in_doubt(left)) => Compared::Unknown,
+        compared = compared => compared.unwrap_or(Compared::Unknown(None)),
+        _ = clock::pause(patience_in_doubt(left)) => Compared::Unknown(None),
     }
 }
 
@@ -132,7 +132,7 @@ fn compare_now(hook: &Hook, links: u32) -> Option<Compared> {
             kept.show_neighbours(hook.script());
             Compared::Different
         }
-        Err(_) => Compared::Unknown,
+        Err(error) => Compared::Unknown(Some(error.to_string())),
     })
 }
 

@@ -21,6 +21,7 @@ pub mod run_as;
 pub mod survivors;
 pub mod systemd;
 pub mod tree;
+mod unchecked;
 pub mod unit_name;
 
 use std::borrow::Cow;
@@ -34,11 +35,11 @@ use self::output::LastLines;
 use self::processes::HookProcesses;
 use self::survivors::Survivors;
 use self::tree::orphans::TasksOf;
+use self::unchecked::UncheckedSuccesses;
 use super::transition::outcome::{Cut, HookOutcome, Step};
 use crate::clock::now;
 use crate::hooks::kept::Kept;
 use crate::hooks::plan::{Call, HookEvent};
-use crate::journal;
 
 /// How hooks are started.
 #[derive(Debug)]
@@ -161,6 +162,7 @@ impl Runner {
             was_cut.get_or_init(|| why).clone()
         });
         let (mut call, mut patience) = (Cow::Borrowed(first), hook_program::patience(first));
+        let mut successes = UncheckedSuccesses::default();
         loop {
             let found = tokio::select! {
                 biased;
@@ -181,15 +183,15 @@ impl Runner {
                 return outcome;
             }
             let compared = if was_cut.get().is_some() {
-                Compared::Unknown
+                Compared::Unknown(None)
             } else {
                 tokio::select! {
                     biased;
                     compared = hook_program::compare(&call, links_before, has()) => compared,
-                    _ = cut.as_mut() => Compared::Unknown,
+                    _ = cut.as_mut() => Compared::Unknown(None),
                 }
             };
-            if success_counts(&call, &compared, links_before) {
+            if successes.counts(&call, &compared, links_before) {
                 return outcome;
             }
             if let Some(why) = was_cut.get() {
@@ -217,33 +219,4 @@ impl Runner {
             }
         }
     }
-}
-
-/// Decides whether the success of an unchecked copy counts. `links` is the count from before its
-/// start.
-fn success_counts(call: &Call, compared: &Compared, links: u32) -> bool {
-    let Some(kept) = &call.hook.kept else { return true };
-    match compared {
-        Compared::Same => true,
-        Compared::Different => false,
-        // Both show a difference without the disk.
-        Compared::Unknown if kept.is_in_doubt() || kept.links() != links => false,
-        Compared::Unknown => {
-            tell_unchecked(call);
-            true
-        }
-    }
-}
-
-/// Logs that a success counts without a comparison. Otherwise a disk that hangs would fail the demote.
-fn tell_unchecked(call: &Call) {
-    let (hook, directory) = (&call.hook.name, call.hook.script().parent());
-    tracing::warn!(
-        boss_transition = call.facts.transition,
-        message_id = journal::COPY_UNCHECKED,
-        boss_hook = hook,
-        "the copy of {hook} has demoted, but {} could not be read in time: if the hook uses a file \
-         there or above, check that its job has ended",
-        directory.unwrap_or(call.hook.script()).display()
-    );
 }

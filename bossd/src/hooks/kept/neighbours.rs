@@ -2,11 +2,11 @@
 //! up, by the path that they were called with.
 
 use std::fs::{self, DirEntry};
-use std::io;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::{io, iter};
 
 /// Counts the links that are added around the copies of one promote.
 #[derive(Debug, Clone, Default)]
@@ -34,16 +34,20 @@ impl Links {
 }
 
 /// Returns whether `copy` has other files around it than `hook`: a link is missing, or a file was
-/// written in place of one. `copies` are all copies of the promote. Fails if the disk does.
+/// written in place of one. `copies` are all copies of the promote. If the disk fails, the
+/// error names the first directory that cannot be read.
 pub(super) fn differ(hook: &Path, copy: &Path, copies: &[PathBuf]) -> io::Result<bool> {
     let is_written =
         |path: PathBuf| !path.is_symlink() && !copies.iter().any(|copy| copy.starts_with(&path));
     let mut found = Ok(false);
     for (from, to) in places(hook, copy) {
         let is_missing = |entry: &DirEntry| to.join(entry.file_name()).symlink_metadata().is_err();
-        match fs::read_dir(from).and_then(Iterator::collect::<io::Result<Vec<_>>>) {
+        match fs::read_dir(&from).and_then(Iterator::collect::<io::Result<Vec<_>>>) {
             Ok(around) if around.iter().any(is_missing) => return Ok(true),
-            Err(error) if error.kind() != io::ErrorKind::NotFound => found = Err(error),
+            Err(error) if error.kind() != io::ErrorKind::NotFound => {
+                let named = io::Error::new(error.kind(), format!("{}: {error}", from.display()));
+                found = found.and(Err(named));
+            }
             _ => {}
         }
         if entries(to).any(|entry| is_written(entry.path())) {
@@ -63,8 +67,7 @@ pub(super) fn alone() -> MutexGuard<'static, ()> {
 fn places<'c>(hook: &Path, copy: &'c Path) -> Vec<(PathBuf, &'c Path)> {
     let (Some(from), Some(to)) = (hook.parent(), copy.parent()) else { return Vec::new() };
     let mut places = vec![(from.to_owned(), to)];
-    if hook.is_symlink()
-        && let Ok(target) = hook.canonicalize()
+    if let Some(target) = target(hook)
         && let Some(beside) = target.parent()
     {
         places.push((beside.to_owned(), to));
@@ -75,9 +78,20 @@ fn places<'c>(hook: &Path, copy: &'c Path) -> Vec<(PathBuf, &'c Path)> {
     places
 }
 
+/// Returns where a link leads. If its target is gone or cannot be read, this is the last path on the way
+/// there, so that the directory of the target is still compared.
+fn target(link: &Path) -> Option<PathBuf> {
+    let next = |link: &Path| Some(link.parent()?.join(link.read_link().ok()?));
+    let first = next(link)?;
+    let way = || iter::successors(Some(first), |link| next(link)).take(MOST_LINKS);
+    link.canonicalize().ok().or_else(|| way().last())
+}
+
 fn entries(directory: &Path) -> impl Iterator<Item = DirEntry> {
     fs::read_dir(directory).into_iter().flatten().flatten()
 }
 
 /// Limits the links for a large directory, because the run directory is in memory.
 const MOST: usize = 256;
+/// The kernel follows no more links in a row.
+const MOST_LINKS: usize = 40;

@@ -148,6 +148,14 @@ fn a_demote_fails_if_its_copy_has_missed_a_file_and_no_second_call_is_permitted(
 
 #[test]
 fn a_copy_that_has_missed_a_file_does_not_count_while_the_disk_does_not_answer() {
+    alone(|| {
+        let log = logged(demote_in_doubt);
+        let told = "hooks.d could not be read in time";
+        assert_eq!(log.matches(told).count(), 1, "{log}");
+    });
+}
+
+fn demote_in_doubt() {
     with_one_thread(async {
         let bench = Bench::new();
         bench.touch("later");
@@ -160,8 +168,8 @@ fn a_copy_that_has_missed_a_file_does_not_count_while_the_disk_does_not_answer()
 
         kept(&queue).check_hangs(true);
         queue.demote(3, LONG, true);
-        // The third line shows that the second success has not counted.
-        eventually(|| queue.bench.lines("log").len() >= 3).await;
+        // The fourth line shows that two more successes have not counted.
+        eventually(|| queue.bench.lines("log").len() >= 4).await;
         kept(&queue).check_hangs(false);
         assert!(matches!(queue.next().await, Some(Outcome::Demoted { success: true })));
         assert!(!kept(&queue).is_in_doubt());
@@ -290,6 +298,50 @@ fn the_success_of_a_copy_counts_with_a_warning_if_the_disk_keeps_failing() {
                 assert!(matches!(queue.next().await, Some(Outcome::Demoted { success: true })));
             });
         });
-        assert!(log.contains(NOT_COMPARED), "{log}");
+        assert!(log.contains(NOT_COMPARED) && log.contains("hooks.d: Too many levels"), "{log}");
+    });
+}
+
+/// Promotes a hook that is a link into the directory `disk`, changes that, and returns the log of the
+/// demote.
+fn demoted_behind_a_link(change: impl FnOnce(&Bench)) -> String {
+    logged(|| {
+        with_one_thread(async {
+            let bench = Bench::new();
+            bench.hook("10-a", "true");
+            std::fs::create_dir(bench.path("disk")).expect("ours");
+            std::fs::set_permissions(bench.path("disk"), Permissions::from_mode(0o755))
+                .expect("ours");
+            std::fs::rename(bench.path("hooks.d/10-a"), bench.path("disk/a")).expect("ours");
+            std::os::unix::fs::symlink("../disk/a", bench.path("hooks.d/10-a")).expect("ours");
+            let mut queue = Queue::new(bench);
+            queue.permit(3);
+            assert!(matches!(queue.next().await, Some(Outcome::Promoted { success: true, .. })));
+            tokio::task::spawn_blocking(|| ()).await.expect("it runs after the links are renewed");
+            change(&queue.bench);
+            queue.demote(3, LONG, true);
+            assert!(matches!(queue.next().await, Some(Outcome::Demoted { success: true })));
+        });
+    })
+}
+
+#[test]
+fn the_warning_also_comes_if_the_hook_is_a_link_to_a_disk_that_fails() {
+    alone(|| {
+        let log = demoted_behind_a_link(|bench| {
+            std::fs::remove_dir_all(bench.path("disk")).expect("ours");
+            std::os::unix::fs::symlink("disk", bench.path("disk")).expect("ours");
+        });
+        assert!(log.contains(NOT_COMPARED) && log.contains("/disk: Too many levels"), "{log}");
+    });
+}
+
+#[test]
+fn a_link_whose_target_was_removed_is_no_error_of_the_disk() {
+    alone(|| {
+        let log = demoted_behind_a_link(|bench| {
+            std::fs::remove_dir_all(bench.path("disk")).expect("ours");
+        });
+        assert!(!log.contains(NOT_COMPARED), "{log}");
     });
 }
