@@ -106,6 +106,7 @@ pub fn judge(status: &Status) -> Posture {
         cluster::without_followers(status, &mut found);
         roles::too_many(status, &mut found);
     }
+    found.extend(roles::without_leader(status));
     found.extend(of_this_node(status));
     found.extend(ends(status).into_iter().map(|end| (Level::Degraded, end.text)));
     found.extend(this_node::other_members(status).map(|text| (Level::Safe, text)));

@@ -45,6 +45,12 @@ pub(super) fn obstacle(member: &Member) -> Option<String> {
     }
 }
 
+/// G4: returns whether nobody extends the right of a member to its role. This is known only of the node
+/// that answers, because the others may reach a leader.
+pub(super) fn is_without_leader(status: &Status, member: &Member) -> bool {
+    member.name == status.node && !status.members.iter().any(|member| member.leader)
+}
+
 /// G3, G6: returns what members without a role wait for.
 pub(super) fn waits_for(status: &Status) -> String {
     if status.paused.is_some() {

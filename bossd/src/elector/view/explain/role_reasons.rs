@@ -6,7 +6,7 @@ use control::model::Role;
 use super::ExplainedNode;
 use crate::clock::utc;
 use crate::elector::view::member_log::ROLE;
-use crate::elector::view::roles::{obstacle, waits_for};
+use crate::elector::view::roles::{is_without_leader, obstacle, waits_for};
 
 impl ExplainedNode<'_> {
     /// Returns one sentence, or `None` if the cluster has no roles.
@@ -19,7 +19,7 @@ impl ExplainedNode<'_> {
         if own.ending {
             return Some(format!("{name} gives up the role {}, epoch {}", own.name, own.epoch));
         }
-        if name == self.status.node && !self.status.members.iter().any(|member| member.leader) {
+        if is_without_leader(self.status, self.member) {
             return Some(format!(
                 "{name} had the role {}, epoch {}, but a role ends within seconds if no leader is known",
                 own.name, own.epoch

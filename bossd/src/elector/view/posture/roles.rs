@@ -1,8 +1,20 @@
-//! Judges whether there are enough members for the roles. A place that only waits for its next member is
-//! an alarm ([`crate::elector::view::roles`]), because that needs the time.
+//! Judges whether there are enough members for the roles, and whether this node can keep its own. A place
+//! that only waits for its next member is an alarm ([`crate::elector::view::roles`]), because that needs
+//! the time.
 
 use control::model::Level::{self, Degraded};
 use control::model::Status;
+
+use crate::elector::view::roles::is_without_leader;
+
+/// Reports that the role which the status shows for this node is only the last one that it was given.
+pub(super) fn without_leader(status: &Status) -> Option<(Level, String)> {
+    let own = status.member(&status.node).filter(|own| is_without_leader(status, own))?;
+    let (node, role) = (&own.name, &own.role.as_ref()?.name);
+    let text =
+        format!("{node} had the role {role}, but a role ends within seconds if no leader is known");
+    Some((Degraded, text))
+}
 
 /// Reports each role whose `count` is above the number of members that are left for it.
 pub(super) fn too_many(status: &Status, found: &mut Vec<(Level, String)>) {

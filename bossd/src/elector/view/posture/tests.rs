@@ -106,6 +106,7 @@ fn few_voters_are_degraded_with_the_advice() {
     expect(&status, Degraded, "add a witness on any third machine");
     (status.quorum.voters, status.quorum.needed, status.quorum.connected) = (1, 1, 1);
     status.members.remove(0);
+    status.members[0].leader = true;
     status.boss.as_mut().expect("a boss").node = "beta".to_owned();
     expect(&status, Degraded, "no failover");
     assert_eq!(judge(&status).reasons.len(), 1);
@@ -120,6 +121,20 @@ fn a_role_for_more_members_than_there_are_is_degraded() {
     expect(&status, Degraded, "3 members should have the role green, but only 1 can have it");
     status.shadow = true;
     assert!(!judge(&status).reasons.iter().any(|reason| reason.contains("green")));
+}
+
+#[test]
+fn a_node_without_a_leader_says_that_its_role_ends() {
+    let about_roles = |status: &Status| {
+        let reasons = judge(status).reasons.into_iter();
+        reasons.filter(|reason| reason.contains("the role")).collect::<Vec<_>>()
+    };
+    let mut status = well();
+    status.members.iter_mut().for_each(|member| member.leader = false);
+    let ends = "beta had the role red, but a role ends within seconds if no leader is known";
+    assert_eq!(about_roles(&status), [ends], "alpha may reach a leader");
+    status.members[1].role = None;
+    assert!(about_roles(&status).is_empty());
 }
 
 #[test]
