@@ -63,7 +63,7 @@ pub struct Forecast {
 impl Forecast {
     /// Returns the length of a storm with the profile `lan` that has time for as many faults.
     fn minutes_of_lan(self) -> u64 {
-        self.minutes / self.profile.stretch()
+        self.minutes.div_ceil(self.profile.stretch())
     }
 }
 

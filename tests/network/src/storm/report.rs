@@ -139,7 +139,7 @@ impl Report {
     /// Returns whether a gap is too long. A short storm runs for every change, on machines that may
     /// be busy, so it allows twice the bound.
     fn is_too_long(&self, gap: &Gap) -> bool {
-        let times = if self.owed() < WHOLE_MINUTES { 2 } else { 1 };
+        let times = if self.forecast.minutes < WHOLE_MINUTES as u64 { 2 } else { 1 };
         gap.counted_ns.saturating_sub(gap.stalled_ns) > times * self.worst_ms() * 1_000_000
     }
 

@@ -89,15 +89,16 @@ impl Storm {
         let host = self.mostly(boss);
         let busy = self.random.between(200, 2_500);
         let before = self.random.between(0, busy + 500);
+        let stretched = busy * self.profile.stretch();
         match &self.systemd {
-            Ok(systemd) => systemd.keep_busy(host, busy),
+            Ok(systemd) => systemd.keep_busy(host, stretched),
             Err(why) => {
                 let text = format!("systemd cannot be imitated: {why}");
                 self.note(text);
                 return false;
             }
         }
-        self.strike(format!("systemd of host {host} is busy for {busy} ms"));
+        self.strike(format!("systemd of host {host} is busy for {stretched} ms"));
         self.pass(before);
         match self.random.below(3) {
             0 => self.resign(boss),
