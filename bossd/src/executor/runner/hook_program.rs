@@ -93,6 +93,9 @@ pub(super) async fn find(call: &Call, patience: Span) -> Result<Found, String> {
 pub(super) enum Compared {
     /// The copy had the same files around it as the hook.
     Same,
+    /// The same, but the hook is a link whose target has this error. So the directory of the target may
+    /// have been left out.
+    SameButTarget(String),
     /// It had others, so it may have missed a pid file, or removed only the link to a file.
     Different,
     /// The disk has failed, with this directory and error, or has not answered in time.
@@ -121,11 +124,15 @@ pub(super) async fn compare(call: &Call, links: u32, left: Span) -> Compared {
 }
 
 /// This waits for the disk. Returns `None` if an earlier check still waits for it.
+#[expect(clippy::disallowed_methods, reason = "this runs on a thread")]
 fn compare_now(hook: &Hook, links: u32) -> Option<Compared> {
     let Some(kept) = &hook.kept else { return Some(Compared::Same) };
-    kept.look(hook.script())?;
+    let now = kept.look(hook.script())?;
     Some(match kept.had_other_neighbours(hook.script(), links) {
-        Ok(false) => Compared::Same,
+        Ok(false) => match now {
+            Now::Unreadable(error) if hook.script().is_symlink() => Compared::SameButTarget(error),
+            _ => Compared::Same,
+        },
         Ok(true) => {
             // First, because the disk may stop answering before the links are made.
             kept.doubt();

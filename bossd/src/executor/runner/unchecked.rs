@@ -21,6 +21,12 @@ impl UncheckedSuccesses {
         let Some(kept) = &call.hook.kept else { return true };
         let error = match compared {
             Compared::Same => return true,
+            // Even in doubt: a disk that is lost for good must not keep this node from letting go.
+            Compared::SameButTarget(error) => {
+                let link = call.hook.script().display();
+                tell_unchecked(call, &format!("the target of {link} could not be read ({error})"));
+                return true;
+            }
             Compared::Different => return false,
             Compared::Unknown(error) => error.as_deref(),
         };
@@ -43,7 +49,7 @@ fn cause(call: &Call, error: Option<&str>) -> String {
     let directory = script.parent().unwrap_or(script).display();
     match error {
         Some(error) => format!("the files around it could not be read ({error})"),
-        None => format!("{directory} could not be read in time"),
+        None => format!("{directory} or the target of a link there could not be read in time"),
     }
 }
 

@@ -2,11 +2,11 @@
 //! up, by the path that they were called with.
 
 use std::fs::{self, DirEntry};
+use std::io;
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::{io, iter};
 
 /// Counts the links that are added around the copies of one promote.
 #[derive(Debug, Clone, Default)]
@@ -67,7 +67,8 @@ pub(super) fn alone() -> MutexGuard<'static, ()> {
 fn places<'c>(hook: &Path, copy: &'c Path) -> Vec<(PathBuf, &'c Path)> {
     let (Some(from), Some(to)) = (hook.parent(), copy.parent()) else { return Vec::new() };
     let mut places = vec![(from.to_owned(), to)];
-    if let Some(target) = target(hook)
+    if hook.is_symlink()
+        && let Ok(target) = hook.canonicalize()
         && let Some(beside) = target.parent()
     {
         places.push((beside.to_owned(), to));
@@ -78,20 +79,9 @@ fn places<'c>(hook: &Path, copy: &'c Path) -> Vec<(PathBuf, &'c Path)> {
     places
 }
 
-/// Returns where a link leads. If its target is gone or cannot be read, this is the last path on the way
-/// there, so that the directory of the target is still compared.
-fn target(link: &Path) -> Option<PathBuf> {
-    let next = |link: &Path| Some(link.parent()?.join(link.read_link().ok()?));
-    let first = next(link)?;
-    let way = || iter::successors(Some(first), |link| next(link)).take(MOST_LINKS);
-    link.canonicalize().ok().or_else(|| way().last())
-}
-
 fn entries(directory: &Path) -> impl Iterator<Item = DirEntry> {
     fs::read_dir(directory).into_iter().flatten().flatten()
 }
 
 /// Limits the links for a large directory, because the run directory is in memory.
 const MOST: usize = 256;
-/// The kernel follows no more links in a row.
-const MOST_LINKS: usize = 40;

@@ -150,7 +150,7 @@ fn a_demote_fails_if_its_copy_has_missed_a_file_and_no_second_call_is_permitted(
 fn a_copy_that_has_missed_a_file_does_not_count_while_the_disk_does_not_answer() {
     alone(|| {
         let log = logged(demote_in_doubt);
-        let told = "hooks.d could not be read in time";
+        let told = "hooks.d or the target of a link there could not be read in time";
         assert_eq!(log.matches(told).count(), 1, "{log}");
     });
 }
@@ -304,7 +304,7 @@ fn the_success_of_a_copy_counts_with_a_warning_if_the_disk_keeps_failing() {
 
 /// Promotes a hook that is a link into the directory `disk`, changes that, and returns the log of the
 /// demote.
-fn demoted_behind_a_link(change: impl FnOnce(&Bench)) -> String {
+fn demoted_behind_a_link(change: impl FnOnce(&Queue)) -> String {
     logged(|| {
         with_one_thread(async {
             let bench = Bench::new();
@@ -318,7 +318,7 @@ fn demoted_behind_a_link(change: impl FnOnce(&Bench)) -> String {
             queue.permit(3);
             assert!(matches!(queue.next().await, Some(Outcome::Promoted { success: true, .. })));
             tokio::task::spawn_blocking(|| ()).await.expect("it runs after the links are renewed");
-            change(&queue.bench);
+            change(&queue);
             queue.demote(3, LONG, true);
             assert!(matches!(queue.next().await, Some(Outcome::Demoted { success: true })));
         });
@@ -328,19 +328,24 @@ fn demoted_behind_a_link(change: impl FnOnce(&Bench)) -> String {
 #[test]
 fn the_warning_also_comes_if_the_hook_is_a_link_to_a_disk_that_fails() {
     alone(|| {
-        let log = demoted_behind_a_link(|bench| {
-            std::fs::remove_dir_all(bench.path("disk")).expect("ours");
-            std::os::unix::fs::symlink("disk", bench.path("disk")).expect("ours");
+        let log = demoted_behind_a_link(|queue| {
+            std::fs::remove_dir_all(queue.bench.path("disk")).expect("ours");
+            std::os::unix::fs::symlink("disk", queue.bench.path("disk")).expect("ours");
+            // An earlier difference does not fail the demote for as long as that disk is lost.
+            kept(queue).doubt();
         });
-        assert!(log.contains(NOT_COMPARED) && log.contains("/disk: Too many levels"), "{log}");
+        assert!(
+            log.contains(NOT_COMPARED) && log.contains("10-a could not be read (Too many"),
+            "{log}"
+        );
     });
 }
 
 #[test]
 fn a_link_whose_target_was_removed_is_no_error_of_the_disk() {
     alone(|| {
-        let log = demoted_behind_a_link(|bench| {
-            std::fs::remove_dir_all(bench.path("disk")).expect("ours");
+        let log = demoted_behind_a_link(|queue| {
+            std::fs::remove_dir_all(queue.bench.path("disk")).expect("ours");
         });
         assert!(!log.contains(NOT_COMPARED), "{log}");
     });
