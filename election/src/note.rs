@@ -262,7 +262,8 @@ impl fmt::Display for Note {
             Self::NotReadmitted { known, way_back: WayBack::OldDirectory } => write!(
                 f,
                 "this node's state directory is new, the cluster knows incarnation {} of it: it \
-                 does not vote. Put the old state directory back",
+                 does not vote. If the cluster does not give the vote back by itself, put the old state \
+                 directory back",
                 known_as(*known)
             ),
             Self::NewLife { node, is_record: true } => write!(
