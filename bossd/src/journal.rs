@@ -13,17 +13,47 @@ use tracing::{debug, info, warn};
 pub fn tell(me: &NodeId, note: &Note) {
     let (boss_epoch, boss_term, boss_rule) = (epoch(note), term(note), note.rule());
     let boss_peer = peer(note).filter(|peer| *peer != me).map(NodeId::as_str);
+    let text = || line(me, note);
     match (note.level(), kind(note)) {
-        (Level::Debug, _) => debug!("{me} {note}"),
-        (Level::Info, None) => info!("{me} {note}"),
+        (Level::Debug, _) => debug!("{}", text()),
+        (Level::Info, None) => info!("{}", text()),
         (Level::Info, Some(message_id)) => {
-            info!(message_id, boss_epoch, boss_term, boss_rule, boss_peer, "{me} {note}");
+            info!(message_id, boss_epoch, boss_term, boss_rule, boss_peer, "{}", text());
         }
         // Every warning has a kind; a test checks this.
         (Level::Warn, message_id) => {
-            warn!(message_id, boss_epoch, boss_term, boss_rule, boss_peer, "{me} {note}");
+            warn!(message_id, boss_epoch, boss_term, boss_rule, boss_peer, "{}", text());
         }
     }
+}
+
+/// Most notes continue a sentence that begins with the name of this node. A colon sets the others apart,
+/// so that a note about another member does not seem to be about this one.
+fn line(me: &NodeId, note: &Note) -> String {
+    let has_subject = matches!(
+        note,
+        Note::AttemptFailed { .. }
+            | Note::HandoverFailed { .. }
+            | Note::PromiseEnded { .. }
+            | Note::Unpromised { .. }
+            | Note::Disbelieved { .. }
+            | Note::Ignored { .. }
+            | Note::Committed { .. }
+            | Note::UnknownIncarnation { .. }
+            | Note::NotReadmitted { .. }
+            | Note::NewLife { .. }
+            | Note::Readmitted { .. }
+            | Note::RolesShared { .. }
+            | Note::NoMember
+            | Note::FoundedAnew { is_member: false, .. }
+            | Note::CorruptTerm { .. }
+            | Note::DiskRefused
+            | Note::DiskRecovered
+            | Note::LettingGoFailed { .. }
+            | Note::LeaseViolated { .. }
+    );
+    let colon = if has_subject { ":" } else { "" };
+    format!("{me}{colon} {note}")
 }
 
 /// The kind of a note that reports a transition or a problem.

@@ -98,6 +98,20 @@ fn every_note_of_level_warn_has_a_kind() {
     }
 }
 
+#[test]
+fn a_colon_sets_the_name_of_this_node_apart_from_another_subject() {
+    let line = |note: &Note| line(&NodeId::new("alpha"), note);
+    let beta = NodeId::new("beta");
+    let failed = Note::HandoverFailed { to: Some(beta.clone()) };
+    assert_eq!(line(&failed), "alpha: beta did not take over");
+    assert_eq!(line(&Note::HoldOffEnded { node: beta }), "alpha ends the hold-off of beta");
+    for line in notes::all().iter().map(line) {
+        for subject in ["beta", "the", "this", "no", "version", "roles:"] {
+            assert!(!line.starts_with(&format!("alpha {subject} ")), "{line}");
+        }
+    }
+}
+
 fn alarms() -> [ExecutorAlarm; 3] {
     let epoch = election::Epoch(1);
     let all = [
