@@ -13,7 +13,7 @@ use election::{Moment, Span};
 use nix::sys::time::TimeSpec;
 use nix::sys::timerfd::{ClockId, Expiration, TimerFd, TimerFlags, TimerSetTimeFlags};
 use nix::time::{ClockId as Clock, clock_gettime};
-use tokio::io::unix::AsyncFd;
+use tokio::io::unix::{AsyncFd, AsyncFdReadyGuard};
 
 /// Reads both clocks.
 pub fn now() -> Moment {
@@ -78,7 +78,7 @@ impl AlarmTimer {
     /// Waits until the timer fires. Safe to cancel: the event is kept.
     pub async fn fired(&self) -> io::Result<()> {
         loop {
-            if let Ok(read) = self.timer.readable().await?.try_io(read_count) {
+            if let Some(read) = take_event(self.timer.readable().await?) {
                 return read;
             }
         }
@@ -87,17 +87,22 @@ impl AlarmTimer {
     /// The same for a future that is written by hand.
     pub fn poll_fired(&self, context: &mut Context<'_>) -> Poll<io::Result<()>> {
         loop {
-            if let Ok(read) = ready!(self.timer.poll_read_ready(context))?.try_io(read_count) {
+            if let Some(read) = take_event(ready!(self.timer.poll_read_ready(context))?) {
                 return Poll::Ready(read);
             }
         }
     }
 }
 
-/// Takes the event of a timer that has fired.
-fn read_count(timer: &AsyncFd<Timer>) -> io::Result<()> {
-    nix::unistd::read(timer.get_ref().0.as_fd(), &mut [0_u8; 8])?;
-    Ok(())
+/// Takes the event of a timer that has fired. Returns `None` if the timer was set anew since.
+fn take_event(mut ready: AsyncFdReadyGuard<'_, Timer>) -> Option<io::Result<()>> {
+    let read = ready.try_io(|timer| Ok(nix::unistd::read(&timer.get_ref().0, &mut [0_u8; 8])?));
+    let read = read.ok()?.map(drop);
+    if read.is_ok() {
+        // The timer fires only once, so the next wait need not begin with a read.
+        ready.clear_ready();
+    }
+    Some(read)
 }
 
 /// Waits for `span` on BOOTTIME. For pauses on which no safety property depends.
@@ -114,5 +119,41 @@ struct Timer(TimerFd);
 impl AsRawFd for Timer {
     fn as_raw_fd(&self) -> RawFd {
         self.0.as_fd().as_raw_fd()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns how often this thread has called read.
+    fn reads() -> u64 {
+        let counts = std::fs::read_to_string("/proc/thread-self/io").expect("Linux counts them");
+        let count = counts.lines().find_map(|line| line.strip_prefix("syscr: "));
+        count.expect("a line for it").parse().expect("a number")
+    }
+
+    #[tokio::test]
+    async fn each_wait_for_a_timer_needs_one_read() {
+        const WAITS: u64 = 50;
+        let alarm = AlarmTimer::new().expect("a timer");
+        let before = reads();
+        for _ in 0..WAITS {
+            alarm.set(now().plus(Span::from_millis(2))).expect("a valid time");
+            alarm.fired().await.expect("it can be read");
+        }
+        // The count itself needs a few.
+        let needed = reads() - before;
+        assert!((WAITS..WAITS + 10).contains(&needed), "{needed}");
+    }
+
+    #[tokio::test]
+    async fn a_timer_fires_each_time_that_it_is_set_to_the_past() {
+        let alarm = AlarmTimer::new().expect("a timer");
+        for _ in 0..1_000 {
+            alarm.set(Moment::default()).expect("a valid time");
+            let fired = tokio::time::timeout(std::time::Duration::from_secs(20), alarm.fired());
+            fired.await.expect("the event is not lost").expect("it can be read");
+        }
     }
 }
