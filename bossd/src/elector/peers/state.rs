@@ -313,7 +313,8 @@ impl PeerState {
         if state.known == Some(in_use) && incarnation != in_use {
             return Some(format!(
                 "it has another state directory (incarnation {}), while the {} that the cluster \
-                 knows is connected; two nodes use the same name and certificate: stop one of them",
+                 knows is connected. If that node has just ended, this passes within seconds. If it \
+                 lasts, two nodes use the same name and certificate: stop one of them",
                 Incarnation(incarnation),
                 self.name
             ));
