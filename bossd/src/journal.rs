@@ -13,7 +13,7 @@ use tracing::{debug, info, warn};
 pub fn tell(me: &NodeId, note: &Note) {
     let (boss_epoch, boss_term, boss_rule) = (epoch(note), term(note), note.rule());
     let boss_peer = peer(note).filter(|peer| *peer != me).map(NodeId::as_str);
-    let text = || line(me, note);
+    let text = || note.line(me);
     match (note.level(), kind(note)) {
         (Level::Debug, _) => debug!("{}", text()),
         (Level::Info, None) => info!("{}", text()),
@@ -25,35 +25,6 @@ pub fn tell(me: &NodeId, note: &Note) {
             warn!(message_id, boss_epoch, boss_term, boss_rule, boss_peer, "{}", text());
         }
     }
-}
-
-/// Most notes continue a sentence that begins with the name of this node. A colon sets the others apart,
-/// so that a note about another member does not seem to be about this one.
-fn line(me: &NodeId, note: &Note) -> String {
-    let has_subject = matches!(
-        note,
-        Note::AttemptFailed { .. }
-            | Note::HandoverFailed { .. }
-            | Note::PromiseEnded { .. }
-            | Note::Unpromised { .. }
-            | Note::Disbelieved { .. }
-            | Note::Ignored { .. }
-            | Note::Committed { .. }
-            | Note::UnknownIncarnation { .. }
-            | Note::NotReadmitted { .. }
-            | Note::NewLife { .. }
-            | Note::Readmitted { .. }
-            | Note::RolesShared { .. }
-            | Note::NoMember
-            | Note::FoundedAnew { is_member: false, .. }
-            | Note::CorruptTerm { .. }
-            | Note::DiskRefused
-            | Note::DiskRecovered
-            | Note::LettingGoFailed { .. }
-            | Note::LeaseViolated { .. }
-    );
-    let colon = if has_subject { ":" } else { "" };
-    format!("{me}{colon} {note}")
 }
 
 /// The kind of a note that reports a transition or a problem.

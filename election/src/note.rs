@@ -149,6 +149,58 @@ impl Note {
             _ => None,
         }
     }
+
+    /// The line for the log of the node `me`. A colon sets a sentence with another subject apart, so
+    /// that a note about another member does not seem to be about this one.
+    pub fn line(&self, me: &NodeId) -> String {
+        let colon = if self.has_subject() { ":" } else { "" };
+        format!("{me}{colon} {self}")
+    }
+
+    /// Whether the text is a sentence of its own. The others continue the name of this node.
+    const fn has_subject(&self) -> bool {
+        match self {
+            Self::AttemptFailed { .. }
+            | Self::HandoverFailed { .. }
+            | Self::PromiseEnded { .. }
+            | Self::Unpromised { .. }
+            | Self::Disbelieved { .. }
+            | Self::Ignored { .. }
+            | Self::Committed { .. }
+            | Self::UnknownIncarnation { .. }
+            | Self::NotReadmitted { .. }
+            | Self::NewLife { .. }
+            | Self::Readmitted { .. }
+            | Self::RolesShared { .. }
+            | Self::NoMember
+            | Self::FoundedAnew { is_member: false, .. }
+            | Self::CorruptTerm { .. }
+            | Self::DiskRefused
+            | Self::DiskRecovered
+            | Self::LettingGoFailed { .. }
+            | Self::LeaseViolated { .. } => true,
+            Self::RefusedVote { .. }
+            | Self::Voted { .. }
+            | Self::Yielded { .. }
+            | Self::BecameLeader { .. }
+            | Self::Following { .. }
+            | Self::SteppedDown { .. }
+            | Self::WaitingForFence { .. }
+            | Self::WindowClosed { .. }
+            | Self::Promoting { .. }
+            | Self::BecameBoss { .. }
+            | Self::PromoteFailed { .. }
+            | Self::Demoting { .. }
+            | Self::Fencing { .. }
+            | Self::Idle { .. }
+            | Self::HandingOver { .. }
+            | Self::Refreshing { .. }
+            | Self::Refreshed { .. }
+            | Self::HeldOff { .. }
+            | Self::HoldOffEnded { .. }
+            | Self::FoundedAnew { is_member: true, .. } => false,
+        }
+    }
 }
 
 fn names(nodes: &[NodeId]) -> String {

@@ -100,10 +100,15 @@ fn every_note_of_level_warn_has_a_kind() {
 
 #[test]
 fn a_colon_sets_the_name_of_this_node_apart_from_another_subject() {
-    let line = |note: &Note| line(&NodeId::new("alpha"), note);
+    let line = |note: &Note| note.line(&NodeId::new("alpha"));
     let beta = NodeId::new("beta");
     let failed = Note::HandoverFailed { to: Some(beta.clone()) };
     assert_eq!(line(&failed), "alpha: beta did not take over");
+    let ignored = Note::Ignored { node: beta.clone(), what: "a vote", rule: "V1", why: "late" };
+    assert_eq!(line(&ignored), "alpha: a vote from beta ignored, V1: late");
+    let founded = |is_member| line(&Note::FoundedAnew { term: election::Term(7), is_member });
+    assert!(founded(true).starts_with("alpha founded the cluster anew"));
+    assert!(founded(false).starts_with("alpha: the cluster was founded anew"));
     assert_eq!(line(&Note::HoldOffEnded { node: beta }), "alpha ends the hold-off of beta");
     for line in notes::all().iter().map(line) {
         for subject in ["beta", "the", "this", "no", "version", "roles:"] {
