@@ -8,6 +8,7 @@ use std::time::Duration;
 use tokio::select;
 use tokio::time::{Instant, timeout};
 
+use crate::connection::Connection;
 use crate::credentials::Credentials;
 use crate::etcd::Etcd;
 use crate::message::{Request, Response};
@@ -68,14 +69,14 @@ impl Client {
         let judge =
             |response: Result<Response, Failure>| -> Result<T, Failure> { judge(&response?) };
         let request = request.encode();
-        let mut first = pin!(self.attempt(&request, 0));
+        let mut first = pin!(self.attempt(&request, self.pool.kept()));
         let early = timeout(PATIENCE, &mut first).await;
         let lost = match early {
             Ok(Err(failure @ Failure::Unknown(_))) => Some(failure),
             Ok(response) => return Outcome { result: judge(response), other: None },
             Err(_) => None,
         };
-        let mut second = pin!(self.attempt(&request, 1));
+        let mut second = pin!(self.attempt(&request, None));
         if let Some(failure) = lost {
             return Outcome { result: judge(second.await), other: Some(Err(failure)) };
         }
@@ -91,16 +92,13 @@ impl Client {
         Outcome { result, other: Some(other) }
     }
 
-    async fn attempt(&self, request: &[u8], turn: usize) -> Result<Response, Failure> {
-        let kept = if turn == 0 { self.pool.kept() } else { None };
-        let mut connection = match kept {
+    /// Sends a request once, on the connection `kept` or on a new one.
+    async fn attempt(&self, request: &[u8], kept: Option<Connection>) -> Result<Response, Failure> {
+        let connection = match kept {
             Some(connection) => connection,
-            None => self.pool.connect(turn).await?,
+            None => self.pool.connect().await?,
         };
-        let response = connection.exchange(request).await;
-        let response = response.map_err(|error| self.pool.no_answer(&error))?;
-        self.pool.keep(connection);
-        Ok(response)
+        self.pool.exchange(connection, request).await
     }
 
     /// Returns the token for the next request, if the store wants one.
@@ -154,7 +152,7 @@ impl Store for Client {
             if expected.is_none() {
                 // Only once: a second copy that lands after the record was deleted would bring it
                 // back, without the promises that it has made since (N1).
-                return judge(&self.attempt(&request.encode(), 0).await?);
+                return judge(&self.attempt(&request.encode(), self.pool.kept()).await?);
             }
             self.ask(&request, judge, |it| matches!(it, Ok(Swap::Done(_)))).await.for_swap()
         })

@@ -29,6 +29,7 @@ pub(crate) struct Tls {
 }
 
 pub(crate) struct Connection {
+    pub(crate) address: SocketAddr,
     stream: Box<dyn Stream>,
     /// The server can get another request.
     is_open: bool,
@@ -51,7 +52,7 @@ impl Connection {
             None => Box::new(stream),
             Some(tls) => Box::new(tls.connector.connect(tls.name.clone(), stream).await?),
         };
-        Ok(Self { stream, is_open: true })
+        Ok(Self { address, stream, is_open: true })
     }
 
     /// Returns whether the connection can be used again: the server has neither closed it nor said

@@ -153,6 +153,14 @@ fn parse<T: DeserializeOwned>(response: &Response) -> Result<T, Failure> {
     if message.contains("invalid auth token") {
         return Err(Failure::Unknown("etcd has forgotten the token of this user".to_owned()));
     }
+    if message.contains("database space exceeded") {
+        // etcd can carry out the write that exceeds its quota, and still report this.
+        return Err(Failure::Unknown(
+            "etcd is full: run `compact`, `defrag` and `alarm disarm` of etcdctl, and start etcd \
+             with --auto-compaction-retention=1h"
+                .to_owned(),
+        ));
+    }
     if message.contains("authentication is not enabled") {
         return Err(Failure::Refused(
             "etcd has no users: remove [store] credentials, or enable authentication there"

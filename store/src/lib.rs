@@ -11,6 +11,7 @@
 //! `client` is the place to start reading.
 #![forbid(unsafe_code)]
 
+mod addresses;
 mod azure;
 pub mod check;
 mod client;

@@ -14,7 +14,9 @@ use tokio::time::{Instant, timeout};
 use tokio_rustls::TlsConnector;
 
 use crate::Failure;
+use crate::addresses::Addresses;
 use crate::connection::{Connection, Tls};
+use crate::message::Response;
 use crate::place::Place;
 
 /// How long a connection is kept after its use.
@@ -27,7 +29,7 @@ const SLOW: Duration = Duration::from_millis(250);
 pub(crate) struct Pool {
     host: String,
     tls: Option<Tls>,
-    addresses: Mutex<Vec<SocketAddr>>,
+    addresses: Mutex<Addresses>,
     kept: Arc<Mutex<Vec<Kept>>>,
     /// The store has answered, so the scheme of its address is right.
     has_answered: AtomicBool,
@@ -40,21 +42,20 @@ struct Kept {
 
 impl Pool {
     pub(crate) fn new(place: &Place, ca_pem: &[u8]) -> Result<Self, String> {
+        let mut addresses = Addresses::default();
+        // A name has its addresses from the caller.
+        addresses.set(place.host().parse().into_iter().collect());
         Ok(Self {
             host: place.host().to_owned(),
             tls: if place.has_tls() { Some(tls(place.name(), ca_pem)?) } else { None },
-            // A name has its addresses from the caller.
-            addresses: Mutex::new(place.host().parse::<SocketAddr>().into_iter().collect()),
+            addresses: Mutex::new(addresses),
             kept: Arc::default(),
             has_answered: AtomicBool::new(false),
         })
     }
 
-    /// Without new addresses the former ones stay: the name server may be what was lost.
     pub(crate) fn set_addresses(&self, addresses: Vec<SocketAddr>) {
-        if !addresses.is_empty() {
-            *lock(&self.addresses) = alternating(addresses);
-        }
+        lock(&self.addresses).set(addresses);
     }
 
     /// Returns a connection that was used before, if there is one.
@@ -67,9 +68,29 @@ impl Pool {
         }
     }
 
-    /// Takes back a connection after an answer, and keeps it for a while if it can be used again.
-    pub(crate) fn keep(&self, mut connection: Connection) {
+    /// Sends a request and takes the connection back. If the host reports an error of its own, the next
+    /// request goes to another address.
+    pub(crate) async fn exchange(
+        &self,
+        mut connection: Connection,
+        request: &[u8],
+    ) -> Result<Response, Failure> {
+        let address = connection.address;
+        lock(&self.addresses).doubt(address);
+        let response = connection.exchange(request).await;
+        let response = response.map_err(|error| self.no_answer(&error))?;
         self.has_answered.store(true, Ordering::Relaxed);
+        if response.status >= 500 {
+            lock(&self.kept).retain(|it| it.connection.address != address);
+        } else {
+            lock(&self.addresses).trust(address);
+            self.keep(connection);
+        }
+        Ok(response)
+    }
+
+    /// Keeps a connection for a while if it can be used again.
+    fn keep(&self, mut connection: Connection) {
         if !connection.is_idle() {
             return;
         }
@@ -88,15 +109,14 @@ impl Pool {
     }
 
     /// Connects to the first address that accepts it. The next address is tried when one has failed or
-    /// is [`SLOW`]. `turn` tells with which one to begin, so that a second attempt does not wait for the
-    /// same host.
-    pub(crate) async fn connect(&self, turn: usize) -> Result<Connection, Failure> {
-        let addresses = lock(&self.addresses).clone();
+    /// is [`SLOW`].
+    pub(crate) async fn connect(&self) -> Result<Connection, Failure> {
+        let mut left = lock(&self.addresses).in_order().into_iter();
         let mut failure = Failure::Unknown(format!("no IP address of {} is known", self.host));
-        let mut left = addresses.iter().copied().cycle().skip(turn).take(addresses.len());
         let mut opening = JoinSet::new();
         loop {
             if let Some(address) = left.next() {
+                lock(&self.addresses).doubt(address);
                 let tls = self.tls.clone();
                 opening
                     .spawn(async move { (address, Connection::open(address, tls.as_ref()).await) });
@@ -112,7 +132,7 @@ impl Pool {
 
     /// Returns the failure for a request without a valid answer. A server that expects TLS sends an
     /// alert, a text without a length, or nothing.
-    pub(crate) fn no_answer(&self, error: &io::Error) -> Failure {
+    fn no_answer(&self, error: &io::Error) -> Failure {
         let may_need_tls = self.tls.is_none() && !self.has_answered.load(Ordering::Relaxed);
         let hint = if may_need_tls {
             "; if it expects encryption, the address needs https://"
@@ -131,7 +151,9 @@ impl Pool {
                  its authority in [store] ca, and see that the clock of this server is right"
             )),
             Some(rustls::Error::AlertReceived(AlertDescription::ProtocolVersion)) => {
-                Failure::Refused(format!("{host} does not support TLS 1.3: enable it there"))
+                Failure::Refused(format!(
+                    "{host} supports neither TLS 1.2 nor 1.3: enable one there"
+                ))
             }
             Some(rustls::Error::InvalidMessage(_)) => Failure::Unknown(format!(
                 "{host} does not answer with TLS: if it has no encryption, the address needs http://"
@@ -139,19 +161,6 @@ impl Pool {
             _ => Failure::Unknown(format!("cannot connect to {host} at {address}: {error}")),
         }
     }
-}
-
-/// Lets IPv4 and IPv6 take turns, because the way to all addresses of one kind can be broken.
-fn alternating(addresses: Vec<SocketAddr>) -> Vec<SocketAddr> {
-    let mut counts = [0, 0];
-    let place = |address: SocketAddr| {
-        let count = &mut counts[usize::from(address.is_ipv6())];
-        *count += 1;
-        (*count, address)
-    };
-    let mut places: Vec<_> = addresses.into_iter().map(place).collect();
-    places.sort_by_key(|(place, _)| *place);
-    places.into_iter().map(|(_, address)| address).collect()
 }
 
 pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -170,7 +179,7 @@ fn tls(name: &str, ca_pem: &[u8]) -> Result<Tls, String> {
     }
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let mut config = ClientConfig::builder_with_provider(provider)
-        .with_protocol_versions(&[&rustls::version::TLS13])
+        .with_protocol_versions(&[&rustls::version::TLS13, &rustls::version::TLS12])
         .map_err(|error| error.to_string())?
         .with_root_certificates(roots)
         .with_no_client_auth();
@@ -178,18 +187,4 @@ fn tls(name: &str, ca_pem: &[u8]) -> Result<Tls, String> {
     let name = ServerName::try_from(name.to_owned())
         .map_err(|_| format!("{name} cannot be the name in a certificate"))?;
     Ok(Tls { connector: TlsConnector::from(Arc::new(config)), name })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_two_kinds_of_addresses_take_turns_and_keep_their_order() {
-        let list = |text: &str| text.split(' ').map(|it| it.parse().unwrap()).collect::<Vec<_>>();
-        assert_eq!(
-            alternating(list("[::1]:3 [::1]:2 [::1]:1 127.0.0.1:5 127.0.0.1:4")),
-            list("[::1]:3 127.0.0.1:5 [::1]:2 127.0.0.1:4 [::1]:1")
-        );
-    }
 }

@@ -77,6 +77,26 @@ async fn a_write_that_creates_the_object_is_sent_only_once() {
 }
 
 #[tokio::test]
+async fn hosts_that_fail_do_not_hide_one_that_works() {
+    let error = Fault::Says(answer(503, "", ""));
+    for fault in [error, Fault::SaysLast(String::new())] {
+        let hosts = [(); 3].map(|()| Server::start(None));
+        for host in &hosts[..2] {
+            host.state().faults.extend(vec![fault.clone(); 10]);
+        }
+        let client = hosts[0].client();
+        client.set_addresses(hosts.iter().map(|host| host.address).collect());
+        let mut results = Vec::new();
+        for _ in 0..5 {
+            results.push(client.read().await);
+        }
+        assert!(matches!(results[0], Err(Failure::Unknown(_))), "{results:?}");
+        assert_eq!(results[2..], [Ok(None), Ok(None), Ok(None)]);
+        assert_eq!(hosts[0].state().requests.len(), 1);
+    }
+}
+
+#[tokio::test]
 async fn a_connection_that_the_server_has_closed_is_replaced() {
     let server = Server::start(None);
     let client = server.client();

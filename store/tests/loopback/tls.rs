@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::thread;
 
 use rcgen::{CertifiedKey, generate_simple_self_signed};
-use rustls::ServerConfig;
+use rustls::{ServerConfig, SupportedProtocolVersion};
 use rustls_pki_types::PrivateKeyDer;
 use store::{Client, Credentials, Failure, Kind, Place, Store};
 
@@ -14,11 +14,15 @@ use crate::server::{CREDENTIALS, Server, answer};
 
 /// Returns a server for the name `store.example`, and its certificate.
 fn start() -> (Server, String) {
+    start_with(&rustls::version::TLS13)
+}
+
+fn start_with(version: &'static SupportedProtocolVersion) -> (Server, String) {
     let CertifiedKey { cert, signing_key } =
         generate_simple_self_signed(["store.example".to_owned()]).unwrap();
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let config = ServerConfig::builder_with_provider(provider)
-        .with_protocol_versions(&[&rustls::version::TLS13])
+        .with_protocol_versions(&[version])
         .unwrap()
         .with_no_client_auth()
         .with_single_cert(
@@ -40,11 +44,13 @@ fn client(server: &Server, ca: &str) -> Result<Client, String> {
 
 #[tokio::test]
 async fn a_server_with_a_known_certificate_is_asked() {
-    let (server, certificate) = start();
-    let client = client(&server, &certificate).unwrap();
-    assert_eq!(client.read().await, Ok(None));
-    assert!(client.swap(None, b"text").await.is_ok());
-    assert_eq!(client.read().await.unwrap().unwrap().bytes, b"text");
+    for version in [&rustls::version::TLS13, &rustls::version::TLS12] {
+        let (server, certificate) = start_with(version);
+        let client = client(&server, &certificate).unwrap();
+        assert_eq!(client.read().await, Ok(None));
+        assert!(client.swap(None, b"text").await.is_ok());
+        assert_eq!(client.read().await.unwrap().unwrap().bytes, b"text");
+    }
 }
 
 #[tokio::test]
