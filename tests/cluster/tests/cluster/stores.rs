@@ -2,6 +2,7 @@
 //! `tests/stores` gets them.
 
 use std::fs::{self, File, Permissions};
+use std::io::Write;
 use std::net::{SocketAddr, TcpListener};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
@@ -104,9 +105,9 @@ fn serves_a_failover(address: &str, credentials: Option<&str>) {
     bed.judge(Some(&second));
 }
 
-#[test]
-fn a_record_can_be_in_etcd() {
-    let Some(etcd) = program("etcd") else { return };
+/// Returns a running etcd and the address of a record in it.
+fn start_etcd(options: &[&str]) -> Option<(Running, String)> {
+    let etcd = program("etcd")?;
     let (directory, [client, peer]) = (directory(), free());
     let mut command = Command::new(etcd);
     command.arg("--data-dir").arg(directory.path().join("data")).args(["--name", "store"]);
@@ -118,13 +119,32 @@ fn a_record_can_be_in_etcd() {
     ] {
         command.arg(option).arg(format!("http://{address}"));
     }
-    command.arg("--initial-cluster").arg(format!("store=http://{peer}"));
+    command.arg("--initial-cluster").arg(format!("store=http://{peer}")).args(options);
     let etcd = Running::start(&mut command, directory);
     // 503 while it has no leader.
     answers(client, "GET", "/health", 200);
-    let address = format!("etcd:http://{client}/boss/web");
+    Some((etcd, format!("etcd:http://{client}/boss/web")))
+}
+
+fn run<T>(work: impl Future<Output = T>) -> T {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    runtime.expect("a runtime").block_on(work)
+}
+
+#[test]
+fn a_record_can_be_in_etcd() {
+    let Some((etcd, address)) = start_etcd(&[]) else { return };
     keeps_its_word(etcd.path(), &address, None);
     serves_a_failover(&address, None);
+}
+
+#[test]
+fn an_etcd_that_is_full_is_named_with_the_remedy() {
+    let Some((_etcd, address)) = start_etcd(&["--quota-backend-bytes=1"]) else { return };
+    let client = Client::new(Place::parse(&address).expect("an address"), None, &[]);
+    let result = run(client.expect("a client").swap(None, b"text"));
+    let Err(Failure::Unknown(why)) = &result else { panic!("{result:?}") };
+    assert!(why.contains("etcd is full") && why.contains("--auto-compaction-retention"), "{why}");
 }
 
 #[test]
@@ -149,12 +169,36 @@ fn a_record_can_be_in_azure() {
     serves_a_failover(&address, Some(&credentials));
 }
 
-/// With the program that is an example of the manual.
-#[test]
-fn a_record_can_be_in_postgresql() {
-    let Some(initdb) = program("initdb") else { return };
-    let Some(postgres) = program("postgres") else { return };
-    let Some(psql) = program("psql") else { return };
+/// A running PostgreSQL, and the program for it that is an example of the manual.
+struct Postgres {
+    running: Running,
+    psql: PathBuf,
+    database: String,
+    example: PathBuf,
+}
+
+impl Postgres {
+    /// Runs some SQL, and returns the rows if it succeeds.
+    fn ask(&self, sql: &str) -> Option<String> {
+        let mut command = Command::new(&self.psql);
+        command.args(["-XqAt", "-v", "ON_ERROR_STOP=1", "-c", sql, &self.database]);
+        let output = command.output().expect("it can be run");
+        output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
+    }
+
+    /// Lets the example replace the record, and returns its exit status.
+    fn swap(&self, version: &str, content: &str) -> Option<i32> {
+        let input = self.running.path().join("input");
+        fs::write(&input, content).expect("our own directory");
+        let mut command = Command::new(&self.example);
+        command.args(["web", "swap", version]).stdin(File::open(input).expect("our own file"));
+        let mut process = command.stdout(Stdio::null()).spawn().expect("it can be run");
+        until("the end of the example", || process.try_wait().expect("our own child")).code()
+    }
+}
+
+fn start_postgres() -> Option<Postgres> {
+    let (initdb, postgres, psql) = (program("initdb")?, program("postgres")?, program("psql")?);
     let (directory, [address]) = (directory(), free());
     let data = directory.path().join("data");
     let mut command = Command::new(initdb);
@@ -164,28 +208,62 @@ fn a_record_can_be_in_postgresql() {
     let mut command = Command::new(postgres);
     command.args(["-h", "127.0.0.1", "-c", "unix_socket_directories=", "-p"]);
     command.arg(address.port().to_string()).arg("-D").arg(data);
-    let postgres = Running::start(&mut command, directory);
+    let running = Running::start(&mut command, directory);
+    let database = format!("host=127.0.0.1 port={} dbname=postgres user=boss", address.port());
+    let postgres = Postgres { example: running.path().join("example"), running, psql, database };
 
     let example = crosscheck::text("etc/examples/store-postgresql");
     // The commands in its opening comment.
     let comment = example.lines().skip_while(|line| !line.contains("CREATE SEQUENCE"));
     let tables: Vec<_> = comment.map_while(|line| line.strip_prefix("#     ")).collect();
-    let database = format!("host=127.0.0.1 port={} dbname=postgres user=boss", address.port());
-    until("a database with the tables", || {
-        let mut command = Command::new(&psql);
-        command.args(["-X", "-v", "ON_ERROR_STOP=1", "-c", &tables.join("\n"), &database]);
-        command.output().expect("it can be run").status.success().then_some(())
-    });
+    until("a database with the tables", || postgres.ask(&tables.join("\n")));
 
     let usual = "host=db.example.net dbname=boss user=boss connect_timeout=3";
     let mut script = example.clone();
-    for (from, to) in [(usual, database), ("    psql -", format!("    {} -", psql.display()))] {
+    let psql = format!(" {} -", postgres.psql.display());
+    for (from, to) in [(usual, &postgres.database), (" psql -", &psql)] {
         assert!(script.contains(from), "{from} is not in {script}");
-        script = script.replace(from, &to);
+        script = script.replace(from, to);
     }
-    let program = postgres.path().join("store-postgresql");
-    write_script(&program, &script);
-    keeps_its_word(postgres.path(), &format!("run:{} web", program.display()), None);
+    write_script(&postgres.example, &script);
+    Some(postgres)
+}
+
+#[test]
+fn a_record_can_be_in_postgresql() {
+    let Some(postgres) = start_postgres() else { return };
+    let address = format!("run:{} web", postgres.example.display());
+    keeps_its_word(postgres.running.path(), &address, None);
+}
+
+#[test]
+fn postgresql_gets_only_durable_writes_with_a_content() {
+    let Some(postgres) = start_postgres() else { return };
+    let careless = "ALTER ROLE boss SET synchronous_commit = off;
+        ALTER TABLE boss_record ADD CHECK (current_setting('synchronous_commit') = 'on')";
+    postgres.ask(careless).expect("valid SQL");
+    assert_eq!(postgres.swap("", "text"), Some(0));
+    assert_eq!(postgres.swap("1", ""), Some(2));
+    assert_eq!(postgres.swap("1", "other"), Some(0));
+}
+
+/// bossd kills a program that waits, but its session in the database would go on waiting.
+#[test]
+fn a_write_to_postgresql_does_not_wait_for_ever_behind_another() {
+    let Some(postgres) = start_postgres() else { return };
+    assert_eq!(postgres.swap("", "text"), Some(0));
+    let mut command = Command::new(&postgres.psql);
+    command.args(["-Xq", &postgres.database]).stdin(Stdio::piped()).stdout(Stdio::null());
+    let mut holder = command.spawn().expect("it can be run");
+    let mut sql = holder.stdin.take().expect("a pipe");
+    writeln!(sql, "BEGIN; SELECT FROM boss_record FOR UPDATE;").expect("it reads");
+    until("a locked row", || {
+        postgres.ask("SELECT FROM boss_record FOR UPDATE NOWAIT").is_none().then_some(())
+    });
+    assert_eq!(postgres.swap("1", "other"), Some(2));
+    drop(sql);
+    holder.wait().expect("our own child");
+    assert_eq!(postgres.swap("1", "other"), Some(0));
 }
 
 /// With one request at a time: moto accepts two writers that race.
@@ -203,8 +281,7 @@ fn the_client_speaks_s3_with_moto() {
     let keys = "aws_access_key_id = boss\naws_secret_access_key = secret\n";
     let keys = Credentials::parse(keys, Kind::S3).expect("credentials");
     let client = Client::new(place, Some(keys), &[]).expect("a client");
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    runtime.expect("a runtime").block_on(async {
+    run(async {
         let tag = |swap: Result<Swap, Failure>| match swap {
             Ok(Swap::Done(tag)) => tag,
             other => panic!("the write was not carried out: {other:?}"),
