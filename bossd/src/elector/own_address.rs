@@ -16,7 +16,7 @@ use tracing::{info, warn};
 
 use super::look_ups::LookUps;
 use crate::clock;
-use crate::config::{Config, NodeConfig};
+use crate::config::{Config, NodeConfig, nowhere};
 use crate::ipc::{Sender, ToExecutor};
 use crate::journal;
 use crate::state::directory::own_entry;
@@ -44,6 +44,8 @@ impl ListenAddresses {
         let address = |me: &Member| me.address.to_string();
         let known = own_entry(state_directory, name).as_ref().map(address);
         let known = known.or_else(|| SettingsCopy::parse(copy?, name)?.address_of(name));
+        // A former attached observer has no real address in its own list.
+        let known = known.filter(|address| *address != nowhere());
         let listed = config.cluster.state.members.find(name).map(address);
         let mut addresses: Vec<String> = known.into_iter().chain(listed).collect();
         addresses.dedup();

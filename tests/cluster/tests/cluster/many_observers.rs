@@ -190,6 +190,32 @@ fn observers_follow_a_cluster_whose_voters_are_all_replaced() {
     says(&mut bed, off, "it follows the voters of its new file", follows);
 }
 
+/// Each of the two can be reached only if it listens at its address from its first start as a member.
+#[test]
+fn observers_become_voters_that_reach_each_other() {
+    let names = ["alpha", "web-1", "web-2"];
+    let places = observers::places(names.len());
+    let mut bed = Bed::prepare_at(&quick(&names), &places);
+    let files =
+        [0, 1, 2].map(|index| fs::read_to_string(bed.node(index).config()).expect("a file"));
+    attach(&bed);
+    bed.start_all().expect("started");
+    let boss = bed.boss();
+    for index in [1, 2] {
+        let (name, address) = (names[index], places[index].address.to_string());
+        until("it is added", || {
+            (ctl(&bed, 0, &["member", "add", name, &address]).0 == Some(0)).then_some(())
+        });
+        fs::write(bed.node(index).config(), &files[index]).expect("written");
+        crate::steps::restart(&mut bed, index);
+        says(&mut bed, 0, "it has a vote", |status| status.member(name).is_some_and(|it| it.voter));
+    }
+    says(&mut bed, 1, "it is connected to the other one", |status| {
+        status.member("web-2").is_some_and(|member| member.rtt_us.is_some())
+    });
+    bed.judge(Some(&boss));
+}
+
 #[test]
 fn an_observer_is_told_the_boss_when_its_hooks_are_in_order_again() {
     let plan = with_script(quick(&["alpha", "web-1"]), "50-tells", TELLS);
