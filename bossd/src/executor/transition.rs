@@ -19,6 +19,7 @@ mod missed;
 mod notify;
 pub mod outcome;
 mod pipes;
+mod present;
 mod promote;
 mod role;
 pub mod sequence;
@@ -27,7 +28,7 @@ mod tasks;
 use std::cell::RefCell;
 use std::rc::Rc;
 
-use election::{Epoch, Executor, Moment, Span};
+use election::{Epoch, Executor, Moment, Reason, Span};
 use tokio::sync::{mpsc, watch};
 use tokio::task::AbortHandle;
 
@@ -43,7 +44,7 @@ use super::runner::tree::Spared;
 use super::worker::messages::Role;
 use crate::config::Config;
 use crate::hooks::plan::{HookContext, HookEvent, HookState};
-use crate::ipc::{HookFacts, transition_id};
+use crate::ipc::{HookFacts, reason_text, transition_id};
 use disks::{Disks, Forgetting, Preparing};
 use fault::FaultHooks;
 use keepalived_state::KeepalivedState;
@@ -135,6 +136,8 @@ pub(super) struct Transitions {
     /// What the log says about them.
     attempts: Rc<RefCell<Attempts>>,
     facts: HookFacts,
+    /// The elector has lost the boss that `facts` may name.
+    follows_nobody: bool,
 }
 
 impl Transitions {
@@ -188,6 +191,7 @@ impl Transitions {
             failed_demotes: 0,
             attempts: Rc::default(),
             facts,
+            follows_nobody: false,
         }
     }
 
@@ -243,7 +247,9 @@ impl Transitions {
             Next::Demote(epoch, limit) => self.start_demote(epoch, limit),
             Next::Stop => {
                 let epoch = Epoch(self.facts.epoch.unwrap_or_default());
-                self.notify(HookEvent::Stop, epoch, HookState::Stop, Outcome::Stopped);
+                let known = self.present_facts(None, reason_text(Reason::Leaving));
+                let facts = self.facts_of(known, HookEvent::Stop, epoch, HookState::Stop);
+                self.tell_hooks(HookEvent::Stop, &facts, None, || true, Outcome::Stopped);
             }
         }
     }

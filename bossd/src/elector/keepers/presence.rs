@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use control::history::MemberEvent;
-use control::model::{Phase, Presence, Standing, Status};
+use control::model::{Boss, Phase, Presence, Standing, Status};
 use election::{ClusterState, Moment, NodeId, Span};
 
 use crate::clock;
@@ -194,7 +194,10 @@ impl Driver {
             told.waits = None;
             return;
         }
-        let boss = status.boss.as_ref().filter(|boss| boss.phase == Phase::Boss);
+        // With a long lease, the connection to a lost boss ends before the promise to it.
+        let is_here = |name: &str| status.member(name).is_some_and(|member| member.connected);
+        let acts = |boss: &&Boss| boss.phase == Phase::Boss && is_here(&boss.node);
+        let boss = status.boss.as_ref().filter(acts);
         let are_all_here = || members.iter().all(|it| it.presence == Presence::Connected);
         let is_settled = boss.is_some() && (told.hooks.is_some() || are_all_here());
         let since = *told.waits.get_or_insert(now);
@@ -203,7 +206,9 @@ impl Driver {
         }
         let epoch = boss.map(|boss| boss.epoch);
         let current = boss.map(|boss| NodeId::new(&boss.node));
-        let facts = self.hook_facts(epoch, current.as_ref(), String::new());
+        let mut facts = self.hook_facts(epoch, current.as_ref(), String::new());
+        // The cluster state can be newer than this status.
+        facts.members = members.iter().map(|member| member.name.clone()).collect();
         if self.executor.send(ToExecutor::Members { facts, members: members.clone() }) {
             (self.told_presence.hooks, self.told_presence.waits) = (Some(members), None);
         }

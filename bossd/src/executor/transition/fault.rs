@@ -9,7 +9,6 @@ use super::{Outcome, Running, Transitions};
 use crate::clock;
 use crate::executor::health::{Illness, ServerHealth};
 use crate::hooks::plan::{HookEvent, HookState};
-use crate::ipc::HookFacts;
 
 /// A boss that is ill normally hands over at once, and its hooks are told after the demote. One that is
 /// still boss after this time remains boss.
@@ -91,7 +90,7 @@ impl Transitions {
     ) {
         let state = if acting.is_some() { HookState::Master } else { self.state_at_rest() };
         let epoch = acting.unwrap_or(Epoch(self.facts.epoch.unwrap_or_default()));
-        let known = HookFacts { reason, previous: None, ..self.facts.clone() };
+        let known = self.present_facts(acting, reason);
         let facts = self.facts_of(known, event, epoch, state);
         let started = self.started.as_ref().map(|log| log.borrow().started().to_vec());
         let started = started.filter(|_| acting.is_some());

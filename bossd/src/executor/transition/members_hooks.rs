@@ -84,6 +84,7 @@ impl MembersHooks {
 impl Transitions {
     /// Stores the newest list. The first one is what the hooks know.
     pub(crate) fn set_members(&mut self, facts: HookFacts, members: Vec<ListedMember>) {
+        self.set_names(&facts.members);
         if self.members.known.is_none() {
             self.members.known = Some(members);
         } else {

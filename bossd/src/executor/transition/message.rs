@@ -11,7 +11,6 @@ use tracing::info;
 use super::members_hooks::Failing;
 use super::{Running, Transitions};
 use crate::hooks::plan::HookEvent;
-use crate::ipc::HookFacts;
 
 /// The number of messages that can wait for their hooks.
 pub(super) const WAITING: usize = 32;
@@ -68,7 +67,7 @@ impl Transitions {
         let Some(Message { from, text, .. }) = self.messages.waiting.pop_front() else { return };
         let epoch = acting.unwrap_or(Epoch(self.facts.epoch.unwrap_or_default()));
         let reason = format!("a message from {from}");
-        let known = HookFacts { reason, previous: None, ..self.facts.clone() };
+        let known = self.present_facts(acting, reason);
         let state = self.state_now(acting);
         let mut facts = self.facts_of(known, HookEvent::Message, epoch, state);
         (facts.message, facts.sender) = (Some(text), Some(from));

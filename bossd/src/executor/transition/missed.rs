@@ -51,6 +51,11 @@ impl MissedCalls {
         }
     }
 
+    /// Returns the facts of a `follow` that may be repeated.
+    pub(super) fn facts(&mut self) -> impl Iterator<Item = &mut HookFacts> {
+        self.following.iter_mut().chain(&mut self.follow)
+    }
+
     /// The last `follow` is out of date.
     pub(super) fn forget_follow(&mut self) {
         (self.following, self.follow) = (None, None);

@@ -41,7 +41,7 @@ impl Transitions {
     /// turn.
     pub(crate) fn reassert_for(&mut self, reason: String) {
         if let Some(epoch) = self.promoted {
-            self.reassert(epoch, HookFacts { reason, previous: None, ..self.facts.clone() });
+            self.reassert(epoch, self.present_facts(Some(epoch), reason));
         }
     }
 
@@ -79,22 +79,12 @@ impl Transitions {
             self.missed.following = Some(facts.clone());
             self.facts = facts;
             self.set_role(Role::Follower);
-            self.notify(HookEvent::Follow, epoch, self.state_at_rest(), Outcome::Notified);
+            let facts = self.facts_for(HookEvent::Follow, epoch, self.state_at_rest());
+            self.tell_hooks(HookEvent::Follow, &facts, None, || true, Outcome::Notified);
         }
     }
 
     /// Runs hooks as a best effort: the runner logs an error, and nothing depends on it.
-    pub(super) fn notify(
-        &mut self,
-        event: HookEvent,
-        epoch: Epoch,
-        state: HookState,
-        then: Outcome,
-    ) {
-        let facts = self.facts_for(event, epoch, state);
-        self.tell_hooks(event, &facts, None, || true, then);
-    }
-
     pub(super) fn tell_hooks(
         &mut self,
         event: HookEvent,

@@ -44,6 +44,11 @@ impl Transitions {
         self.expect_tasks();
     }
 
+    /// Tells the worker, and each later one, the names of the members for the next runs of its tasks.
+    pub(super) fn share_names(&self, names: &[String]) {
+        self.tasks.worker.send(ToWorker::Members(names.to_vec()));
+    }
+
     /// Remembers that tasks of the boss run, if there are any. A reload can add the first one.
     pub(super) fn expect_tasks(&self) {
         let has_any = self.config.tasks.iter().any(|task| task.when == TaskTime::Boss);

@@ -7,7 +7,7 @@ use control::model::Presence::{self, Connected, Left, Lost};
 use control::model::{Level, ReportedBoss};
 use harness::{Acting, Bed, until};
 
-use crate::hooks_under_fire::wrote;
+use crate::hooks_under_fire::{ctl, wrote};
 use crate::{three, with_script};
 
 /// Records the changes of the members.
@@ -189,6 +189,66 @@ fn a_member_that_is_stopped_has_left_and_one_that_is_killed_is_lost() {
     }
     bed.agree_on(&boss);
     bed.judge(Some(&boss));
+}
+
+/// Records the boss and the members that each event names.
+const NAMES: &str =
+    "#!/bin/sh\necho \"$1 [$BOSS_CURRENT] $BOSS_MEMBERS\" >>\"$BOSS_RUN_DIRECTORY/../names\"\n";
+
+/// Waits until the hook of a node was called with this event so often, and returns the last call.
+fn names(bed: &Bed, index: usize, event: &str, calls: usize) -> String {
+    until(&format!("call {calls} with {event}"), || {
+        wrote(bed, index, "names").into_iter().filter(|line| line.starts_with(event)).nth(calls - 1)
+    })
+}
+
+#[test]
+fn hooks_get_the_present_members_and_no_boss_that_is_gone() {
+    let mut bed = Bed::start(&with_script(three(), "50-names", NAMES));
+    let boss = bed.boss();
+    let [removed, stays] = others(&boss);
+    (0..3).for_each(|index| all_say(&mut bed, index, Connected));
+    until("a member is removed", || {
+        let (code, _) = ctl(&bed, boss.index, &["member", "remove", bed_name(removed)]);
+        (code == Some(0)).then_some(())
+    });
+    let left: Vec<_> = (0..3).filter(|index| *index != removed).map(bed_name).collect();
+    let (name, left) = (&boss.name, left.join(" "));
+    for index in [boss.index, stays] {
+        let wanted = format!("members [{name}] {left}");
+        until(&wanted, || wrote(&bed, index, "names").contains(&wanted).then_some(()));
+    }
+    assert_eq!(ctl(&bed, boss.index, &["say", "hello"]).0, Some(0));
+    for index in [boss.index, stays] {
+        assert_eq!(names(&bed, index, "message", 1), format!("message [{name}] {left}"));
+    }
+
+    bed.host_dies(boss.index);
+    bed.until("it knows no boss", |seen| seen[stays].status()?.boss.is_none().then_some(()));
+    bed.node(stays).stop();
+    assert_eq!(names(&bed, stays, "stop", 1), format!("stop [] {left}"));
+}
+
+/// With this profile, the connection to a lost boss ends before its lease.
+#[test]
+fn the_members_hooks_wait_for_the_next_boss_and_a_stop_names_it() {
+    let mut plan = with_script(three(), "50-names", NAMES);
+    plan.timing = "profile = \"vm\"".to_owned();
+    let mut bed = Bed::start(&plan);
+    let first = bed.boss();
+    (0..3).for_each(|index| all_say(&mut bed, index, Connected));
+    bed.host_dies(first.index);
+    let next = bed.boss_after(&first);
+    let follower = 3 - first.index - next.index;
+    for index in [next.index, follower] {
+        let call = names(&bed, index, "members", 1);
+        assert!(!call.contains(&format!("[{}]", first.name)), "{call}");
+    }
+    bed.start_node(first.index).expect("started");
+    bed.agree_on(&next);
+    names(&bed, follower, "follow", 2);
+    bed.node(follower).stop();
+    assert_eq!(names(&bed, follower, "stop", 1), format!("stop [{}] alpha beta gamma", next.name));
 }
 
 /// The names in [`three`].

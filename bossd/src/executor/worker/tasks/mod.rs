@@ -109,6 +109,11 @@ impl Work for Tasks {
                 shared.role.replace(Some((*role, HookFacts::clone(facts))));
                 shared.share_role();
             }
+            ToWorker::Members(names) => {
+                if let Some((_, facts)) = &mut *shared.role.borrow_mut() {
+                    facts.members.clone_from(names);
+                }
+            }
             ToWorker::EndTasksOfBoss { epoch, urgent } => {
                 if let Some((role, _)) = &mut *shared.role.borrow_mut() {
                     *role = Role::Neither;

@@ -160,6 +160,17 @@ fn each_task_runs_in_its_role_and_only_those_of_the_boss_are_ended_like_hooks() 
 }
 
 #[test]
+fn the_next_run_of_a_task_gets_the_present_members() {
+    run(async {
+        let mut bed = Bed::new(&task("sync", "every = \"100ms\"", "echo $BOSS_MEMBERS >>@/log"));
+        bed.set_role(Role::Boss);
+        bed.logged("alpha").await;
+        bed.tasks.handle(&ToWorker::Members(vec!["alpha".to_owned(), "beta".to_owned()]));
+        bed.logged("alpha beta").await;
+    });
+}
+
+#[test]
 fn a_task_never_runs_twice_at_once_also_with_another_program_after_a_reload() {
     run(async {
         let sections = |number: u32| {
