@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use control::model::{AttachedAt, Observers, TroubledObserver};
 use serde::{Deserialize, Serialize};
 
-use super::wire::{LONGEST_TROUBLE, Report};
+use super::wire::{Report, cut_trouble};
 use crate::state::SchemaError;
 use crate::state::extensions::{decode, to_bytes};
 
@@ -142,7 +142,7 @@ impl Present {
 }
 
 fn shortened(report: Report) -> Report {
-    let trouble = report.trouble.map(|text| text.chars().take(LONGEST_TROUBLE).collect());
+    let trouble = report.trouble.as_deref().map(cut_trouble);
     Report { trouble, ..report }
 }
 

@@ -150,8 +150,14 @@ pub fn next(arrived: &mut Vec<u8>, limit: usize) -> Result<Option<Frame>, FrameE
 
 /// The longest introduction or report of an observer.
 pub const MOST_FROM_OBSERVER: usize = 4 * 1024;
-/// The longest problem that an observer reports, in characters.
-pub const LONGEST_TROUBLE: usize = 200;
+/// The longest problem that an observer reports, in bytes.
+const LONGEST_TROUBLE: usize = 400;
+
+/// Returns as much of a problem as an observer may report.
+pub fn cut_trouble(trouble: &str) -> String {
+    let fits = |(at, it): &(usize, char)| at + it.len_utf8() <= LONGEST_TROUBLE;
+    trouble.char_indices().take_while(fits).map(|(_, it)| it).collect()
+}
 
 #[cfg(test)]
 mod tests {

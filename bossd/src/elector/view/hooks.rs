@@ -136,6 +136,8 @@ fn facts(picture: &Picture, event: HookEvent) -> HookContext {
     let epoch = known.map(|boss| boss.epoch);
     let members = &status.members;
     let me = members.iter().find(|member| member.name == node);
+    // A role ends before the daemon stops.
+    let role = me.and_then(|me| me.role.as_ref()).filter(|_| event != HookEvent::Stop);
     let itself = event == HookEvent::Promote;
     let decides = |check: &Check| check.weight.is_none() && check.state == CheckState::Failing;
     let is_in_fault = me.is_some_and(|me| me.checks.iter().any(decides));
@@ -177,8 +179,8 @@ fn facts(picture: &Picture, event: HookEvent) -> HookContext {
         urgent: false,
         deadline_ms: config.hooks.timeout.as_millis(),
         priority: me.map_or(election::DEFAULT_PRIORITY, |me| me.priority),
-        role: None,
-        role_epoch: None,
+        role: role.map(|role| role.name.clone()),
+        role_epoch: role.map(|role| role.epoch),
         message: None,
         sender: None,
         members: members.iter().map(|member| member.name.clone()).collect(),
@@ -212,6 +214,7 @@ mod tests {
         let mut picture = beta_follows_alpha();
         picture.background.hooks.ready = Ok(());
         picture.background.hooks.files.truncate(1);
+        picture.status_mut().members[1].role = None;
         let golden = include_str!("../../../../control/tests/plan.json");
         let golden: Plan = serde_json::from_str(golden).expect("the golden document");
         assert_eq!(planned(&picture, HookEvent::Follow), golden);
@@ -226,6 +229,18 @@ mod tests {
         let demote = planned(&picture, HookEvent::Demote);
         assert!(demote.would_run);
         assert_eq!(names(&demote), ["40-cron", "10-address"]);
+    }
+
+    #[test]
+    fn a_planned_call_has_the_role_of_this_node() {
+        let mut picture = beta_follows_alpha();
+        picture.background.hooks.ready = Ok(());
+        let role = control::model::MemberRole { name: "green".to_owned(), epoch: 9, ending: false };
+        picture.status_mut().members[1].role = Some(role);
+        let environment = &planned(&picture, HookEvent::Role).calls[0].environment;
+        for wanted in ["BOSS_ROLE=green", "BOSS_ROLE_EPOCH=9"] {
+            assert!(environment.iter().any(|it| it == wanted), "{wanted} in {environment:?}");
+        }
     }
 
     #[test]

@@ -45,6 +45,11 @@ pub(super) fn obstacle(member: &Member) -> Option<String> {
     }
 }
 
+/// Returns whether this is the entry that an attached observer has for itself.
+pub(super) fn is_attached(member: &Member) -> bool {
+    member.address == crate::config::nowhere()
+}
+
 /// G4: returns whether nobody extends the right of a member to its role. This is known only of the node
 /// that answers, because the others may reach a leader.
 pub(super) fn is_without_leader(status: &Status, member: &Member) -> bool {

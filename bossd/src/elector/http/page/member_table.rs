@@ -265,7 +265,9 @@ fn round_trip(us: u64) -> &'static str {
 /// Adds the checks. Those that succeed are closed.
 fn checks(page: &mut Html, view: &View<'_>, member: &Member) {
     if !member.connected || member.checks.is_empty() {
-        page.raw(if member.connected { "none" } else { "unknown" });
+        // Each member reports its checks together with its version. A store has neither.
+        let is_known = member.connected && (member.version.is_some() || member.store.is_some());
+        page.raw(if is_known { "none" } else { "unknown" });
         return;
     }
     let (well, others): (Vec<&Check>, Vec<&Check>) =

@@ -159,13 +159,14 @@ impl Merged {
         Ok(events)
     }
 
-    /// Lets the view of this member count if it knows a leader, and the present viewer does not: that one
-    /// may be cut off from the others. Only a member that has just spoken is chosen, because one whose
-    /// host is lost seems to know the leader for a while.
+    /// Lets the view of this member count if it knows a later leader than the present viewer: that one
+    /// may be cut off from the others, or removed. Only a member that has just spoken is chosen, because
+    /// one whose host is lost seems to know the leader for a while.
     fn better_view(&mut self, member: &str) -> Option<PeerEvent> {
         let viewer = self.sources.get(self.viewer.as_ref()?)?;
         let source = self.sources.get(member)?;
-        let is_better = viewer.leader.is_none() && source.leader.is_some();
+        let term = |news: &MemberNews| news.leader.as_ref().map(|(_, leader)| leader.term);
+        let is_better = term(source) > term(viewer);
         let presence = source.presence.clone().filter(|_| is_better)?;
         let view = received(member, source.incarnation, members::kind::PRESENCE, presence);
         self.viewer = Some(member.to_owned());

@@ -16,7 +16,7 @@ use tracing::{info, warn};
 use self::link::{Heard, Link};
 use self::merged::Merged;
 use self::places::{Ending, Places};
-use super::wire::{LONGEST_TROUBLE, Report, kind};
+use super::wire::{Report, cut_trouble, kind};
 use super::{Beginning, Own};
 use crate::elector::look_ups::LookUps;
 use crate::elector::peers::PeerEvent;
@@ -301,5 +301,5 @@ fn trouble(picture: &Picture) -> Option<String> {
     };
     let of_certificate = || ends(picture.status()).into_iter().next().map(|end| end.text);
     let text = text.or_else(of_check).or_else(of_certificate)?;
-    Some(text.chars().take(LONGEST_TROUBLE).collect())
+    Some(cut_trouble(&text))
 }

@@ -6,7 +6,7 @@ use control::model::Role;
 use super::ExplainedNode;
 use crate::clock::utc;
 use crate::elector::view::member_log::ROLE;
-use crate::elector::view::roles::{is_without_leader, obstacle, waits_for};
+use crate::elector::view::roles::{is_attached, is_without_leader, obstacle, waits_for};
 
 impl ExplainedNode<'_> {
     /// Returns one sentence, or `None` if the cluster has no roles.
@@ -45,6 +45,9 @@ impl ExplainedNode<'_> {
     fn why_none(&self) -> String {
         if self.status.shadow {
             return "a shadow has none".to_owned();
+        }
+        if is_attached(self.member) && self.status.roles.iter().all(|role| role.share != "rest") {
+            return "an attached observer gets only a role with `share = \"rest\"`".to_owned();
         }
         if let Some(why) = obstacle(self.member) {
             return why;

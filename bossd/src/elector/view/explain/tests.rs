@@ -328,6 +328,11 @@ fn the_role_of_a_node_is_explained_or_why_it_has_none() {
     (status.roles[1].wanted, status.paused) =
         (2, Some(control::model::Paused { reason: None, until_s: None }));
     assert!(role(&picture, "gamma").contains("while the cluster is paused"));
+    let mut attached = all_well();
+    let status = attached.status_mut();
+    status.roles.retain(|role| role.share != "rest");
+    status.members[2].address = crate::config::nowhere();
+    assert!(role(&attached, "gamma").contains("an attached observer gets only a role with"));
     let status = picture.status_mut();
     status.roles.clear();
     assert_eq!(of(&picture, "gamma").role, None);

@@ -8,6 +8,7 @@ use election::Span;
 use super::certificate::files_unused;
 use super::store_findings;
 use crate::config::{is_of_members, is_order};
+use crate::elector::view::roles::is_attached;
 
 /// Returns the problems of the node that answers, except its alarms. The other members receive them
 /// too.
@@ -38,12 +39,13 @@ pub fn of_this_node(status: &Status) -> Vec<(Level, String)> {
         found.push((Degraded, format!("{node} could not become boss: {why}")));
     }
     if let Some(keys) = differing(status, |key| !is_of_members(key)) {
+        let place = if status.member(node).is_some_and(is_attached) { " on a member" } else { "" };
         found.push((
             Degraded,
             format!(
                 "cluster.toml of {node} differs from the cluster in {keys}; the cluster's values \
                  apply: correct the file and run `bossctl reload`, or publish its values with \
-                 `bossctl apply`"
+                 `bossctl apply`{place}"
             ),
         ));
     }

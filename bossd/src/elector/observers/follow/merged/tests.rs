@@ -204,4 +204,9 @@ fn a_member_that_is_cut_off_from_the_leader_does_not_say_who_is_there() {
     assert_eq!(views("beta", empty(kind::ALIVE)), 1);
     assert_eq!(views("alpha", empty(kind::PRESENCE)), 0);
     assert_eq!(views("beta", empty(kind::PRESENCE)), 1);
+
+    // Beta has not heard of the next leader, for example because it was removed.
+    assert_eq!(views("alpha", leads("gamma", 5)), 0);
+    assert_eq!(views("alpha", leads("delta", 6)), 1);
+    assert_eq!(views("beta", empty(kind::PRESENCE)), 0);
 }
