@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 const BOSSD: &str = r#"#!/bin/sh
 case "$*" in
 "--check-store good") echo 'can be a witness' ;;
-"--check-store --address s3:x --credentials key") echo 'two winners' >&2; exit 1 ;;
+"--check-store --address s3:x --credentials key --ca c") echo 'two winners' >&2; exit 1 ;;
 "--check-store bad --address s3:x") echo 'line 1: wrong' >&2; exit 78 ;;
 *) exit 64 ;;
 esac
@@ -32,7 +32,7 @@ fn a_store_check_prints_what_bossd_says_and_its_exit_status() {
     };
     let (nothing, good) = (String::new, "can be a witness\n".to_owned());
     assert_eq!(told(check(&["good"])), (Some(0), good, nothing()));
-    let unfit = ["--credentials", "key", "--address", "s3:x"];
+    let unfit = ["--credentials", "key", "--ca", "c", "--address", "s3:x"];
     assert_eq!(told(check(&unfit)), (Some(1), nothing(), "two winners\n".to_owned()));
     let wrong = ["bad", "--address", "s3:x"];
     assert_eq!(told(check(&wrong)), (Some(78), nothing(), "line 1: wrong\n".to_owned()));

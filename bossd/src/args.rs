@@ -66,6 +66,8 @@ pub struct StoreChecking {
     pub address: Option<String>,
     /// The file with the credentials. Then no configuration is read.
     pub credentials: Option<PathBuf>,
+    /// The file with the certificates of the store's authorities. Then no configuration is read.
+    pub ca: Option<PathBuf>,
 }
 
 /// The exit status for wrong options.
@@ -109,9 +111,9 @@ where
         Options { check: Some(_), node_file, elsewhere, .. } => {
             ProgramMode::Check(Checking { node_file: node_file.clone(), elsewhere: *elsewhere })
         }
-        Options { check_store: Some(_), address, credentials, .. } => {
-            let (address, credentials) = (address.clone(), credentials.clone());
-            ProgramMode::CheckStore(StoreChecking { address, credentials })
+        Options { check_store: Some(_), address, credentials, ca, .. } => {
+            let (address, credentials, ca) = (address.clone(), credentials.clone(), ca.clone());
+            ProgramMode::CheckStore(StoreChecking { address, credentials, ca })
         }
         Options { .. } => ProgramMode::Run,
     };
@@ -162,6 +164,9 @@ struct Options {
     /// With --address: read the credentials from FILE, and no configuration
     #[arg(long, value_name = "FILE", requires = "address")]
     credentials: Option<PathBuf>,
+    /// With --address: trust the authorities in FILE, and read no configuration
+    #[arg(long, value_name = "FILE", requires = "address")]
+    ca: Option<PathBuf>,
     /// Run the demote hooks if an earlier bossd may have left anything running, and exit
     #[arg(long, group = "mode")]
     clean_up: bool,
@@ -237,8 +242,9 @@ mod tests {
         let how = Checking { node_file: Some("n".into()), elsewhere: true };
         let words = ["--check", "a", "--node-file", "n", "--elsewhere"];
         assert_eq!(parsed(&words), Ok((ProgramMode::Check(how), "a".into())));
-        let how = StoreChecking { address: Some("s3:x".into()), credentials: Some("k".into()) };
-        let words = ["--check-store", "--address", "s3:x", "--credentials", "k"];
+        let (credentials, ca) = (Some("k".into()), Some("c".into()));
+        let how = StoreChecking { address: Some("s3:x".into()), credentials, ca };
+        let words = ["--check-store", "--address", "s3:x", "--credentials", "k", "--ca", "c"];
         assert_eq!(parsed(&words), Ok((ProgramMode::CheckStore(how), default_path())));
         let mode = ProgramMode::CheckStore(StoreChecking::default());
         assert_eq!(parsed(&["--check-store", "a"]), Ok((mode, "a".into())));

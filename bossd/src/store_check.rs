@@ -10,8 +10,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use election::{Profile, Span, Timing};
-use store::check::{Figures, check};
-use store::{Client, Credentials, Kind, Place};
+use store::check::{Figures, Unfit, check};
+use store::{Client, Credentials, Kind, Place, Store};
 use tokio::runtime::Builder;
 use tokio::task::LocalSet;
 
@@ -23,12 +23,14 @@ use crate::elector::view::store_status::lease_for;
 use crate::executor::store_files;
 use crate::names::{Found, Question};
 use crate::state::own_address::with_own_address;
+use crate::state::record::other_data;
+use crate::state::settings_copy::{self, SettingsCopy};
 use crate::sysexits;
 
 /// Checks the store of the configuration with cluster.toml at `path`, or the one that `how` names.
 /// Returns the exit status.
 pub fn run(path: &Path, how: &StoreChecking) -> u8 {
-    let mut subject = match CheckedStore::find(path, how) {
+    let subject = match CheckedStore::find(path, how) {
         Ok(subject) => subject,
         Err(why) => return refuse(&why, sysexits::CONFIG),
     };
@@ -64,13 +66,14 @@ struct CheckedStore {
 impl CheckedStore {
     fn find(path: &Path, how: &StoreChecking) -> Result<Self, String> {
         let is_early = how.address.is_some() && !path.exists();
-        let config = if how.credentials.is_some() || is_early {
-            without_cluster(how.credentials.as_deref())?
+        let config = if how.credentials.is_some() || how.ca.is_some() || is_early {
+            without_cluster(how)?
         } else {
             of_this_server(path)?
         };
         let address = how.address.as_deref().or_else(|| config::store_of(&config));
-        let address = address.ok_or_else(|| {
+        let address = address.map(str::to_owned).or_else(|| store_of_cluster(&config));
+        let address = address.as_deref().ok_or_else(|| {
             format!(
                 "{}: no member has a store as its address. Name a store with --address, or add such a \
                  member as boss-witness(7) describes",
@@ -97,27 +100,23 @@ impl CheckedStore {
     }
 
     /// Returns how long the store takes, or why it cannot have a vote.
-    fn try_out(&mut self) -> Result<Figures, String> {
+    fn try_out(&self) -> Result<Figures, String> {
         // bossd itself checks the same store, also while this check runs.
         let host = config::host_name().unwrap_or_default();
         let beside = self.place.beside(&format!(".check-{host}-by-hand"));
         let runtime = Builder::new_current_thread().enable_all().build();
         let runtime = runtime.map_err(|error| error.to_string())?;
-        let figures = if let Some(argv) = beside.program() {
-            let store =
-                Rc::new(DirectProgramStore::new(argv, self.user.as_ref(), &self.environment)?);
-            LocalSet::new().block_on(&runtime, check(store))
-        } else {
-            let addresses = addresses(self.place.host())?;
-            let credentials = self.credentials.take();
-            let connected = async {
-                let client = Client::new(beside, credentials, &self.ca_pem)?;
-                client.set_addresses(addresses);
-                Ok::<_, String>(check(Rc::new(client)).await)
-            };
-            LocalSet::new().block_on(&runtime, connected)?
+        if let (Some(record), Some(beside)) = (self.place.program(), beside.program()) {
+            let store = |argv| DirectProgramStore::new(argv, self.user.as_ref(), &self.environment);
+            return LocalSet::new().block_on(&runtime, check_both(store(record)?, store(beside)?));
+        }
+        let addresses = addresses(self.place.host())?;
+        let store = |place| {
+            let client = Client::new(place, self.credentials.clone(), &self.ca_pem)?;
+            client.set_addresses(addresses.clone());
+            Ok::<_, String>(client)
         };
-        figures.map_err(|unfit| unfit.to_string())
+        LocalSet::new().block_on(&runtime, check_both(store(self.place.clone())?, store(beside)?))
     }
 
     fn report(&self, figures: &Figures) -> String {
@@ -147,6 +146,25 @@ impl CheckedStore {
     }
 }
 
+/// Checks that the place of the record is free or has a record, and then the object beside it.
+async fn check_both<S: Store + 'static>(record: S, beside: S) -> Result<Figures, String> {
+    let found = record.read().await;
+    let found = found.map_err(|why| Unfit::Unreachable(why.to_string()).to_string())?;
+    if let Some(why) = found.and_then(|object| other_data(&object.bytes)) {
+        return Err(why.to_owned());
+    }
+    check(Rc::new(beside)).await.map_err(|unfit| unfit.to_string())
+}
+
+/// Returns the store that a command has added to the cluster. A program runs only if the file of this
+/// server names it.
+fn store_of_cluster(config: &Config) -> Option<String> {
+    let copy = settings_copy::read(&config.tls.certificate)?;
+    let cluster = SettingsCopy::parse(&copy, &config.node.name)?.cluster?;
+    let address = cluster.state.members.store()?.1.address.to_string();
+    Place::parse(&address).ok()?.program().is_none().then_some(address)
+}
+
 /// Reads the configuration as a start of bossd does.
 fn of_this_server(path: &Path) -> Result<Config, String> {
     let host_name = config::host_name().unwrap_or_default();
@@ -156,14 +174,15 @@ fn of_this_server(path: &Path) -> Result<Config, String> {
 }
 
 /// Returns a configuration for a store that no cluster uses yet.
-fn without_cluster(credentials: Option<&Path>) -> Result<Config, String> {
+fn without_cluster(how: &StoreChecking) -> Result<Config, String> {
     let mut own = "[store]\n".to_owned();
-    if let Some(file) = credentials {
+    for (key, file) in [("credentials", &how.credentials), ("ca", &how.ca)] {
+        let Some(file) = file else { continue };
         let unusable = || format!("{}: its path cannot be used", file.display());
         let path = std::path::absolute(file).map_err(|_| unusable())?;
         // A JSON string is a TOML string too.
         let quoted = serde_json::to_string(&path).map_err(|_| unusable())?;
-        let _ = writeln!(own, "credentials = {quoted}");
+        let _ = writeln!(own, "{key} = {quoted}");
     }
     let source = |text: String| Source { path: "--credentials".into(), text };
     let sources = Sources {
@@ -245,9 +264,12 @@ mod tests {
 
     #[test]
     fn a_store_can_be_tried_out_before_there_is_a_cluster() {
-        assert!(without_cluster(None).expect("valid").store.is_some());
-        let config = without_cluster(Some(Path::new("/root/a \"new\" key"))).expect("valid");
+        assert!(without_cluster(&StoreChecking::default()).expect("valid").store.is_some());
+        let (credentials, ca) = (Some("/root/a \"new\" key".into()), Some("/root/ca.crt".into()));
+        let config = without_cluster(&StoreChecking { address: None, credentials, ca });
+        let config = config.expect("valid");
         let store = config.store.expect("it has the section");
+        assert_eq!(store.ca.as_deref(), Some(Path::new("/root/ca.crt")));
         assert_eq!(store.credentials.as_deref(), Some(Path::new("/root/a \"new\" key")));
         assert_eq!(config.cluster.state.timing, Timing::of(Profile::Pair));
     }

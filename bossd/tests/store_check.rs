@@ -62,6 +62,16 @@ fn a_store_can_have_a_vote_only_if_one_of_many_writers_wins() {
 }
 
 #[test]
+fn a_key_with_the_data_of_another_program_is_refused_before_any_write() {
+    let directory = tempfile::tempdir().expect("a directory");
+    fs::write(directory.path().join("web"), "1\npostgres://db").expect("ours");
+    let (status, said) = check(directory.path(), KEEPS_ITS_WORD);
+    assert!(status == Some(1) && said.contains("use another key"), "{said}");
+    let names = fs::read_dir(directory.path()).expect("ours").flatten().map(|it| it.file_name());
+    assert_eq!(names.filter(|name| name.to_string_lossy().contains(".check-")).count(), 0);
+}
+
+#[test]
 fn a_program_that_cannot_be_started_is_refused_with_the_remedy() {
     let directory = tempfile::tempdir().expect("a directory");
     for (script, mode, remedy) in [

@@ -22,6 +22,9 @@ pub struct StoreCheck {
     /// With --address: read the credentials from FILE, and no configuration
     #[arg(long, value_name = "FILE", requires = "address", conflicts_with = "file")]
     pub credentials: Option<PathBuf>,
+    /// With --address: trust the authorities in FILE, and read no configuration
+    #[arg(long, value_name = "FILE", requires = "address", conflicts_with = "file")]
+    pub ca: Option<PathBuf>,
     /// Print the result and its text as JSON
     #[arg(long)]
     pub json: bool,
@@ -40,6 +43,7 @@ mod tests {
         for wrong in [
             "bossctl store",
             "bossctl store check --credentials key",
+            "bossctl store check --ca ca.crt",
             "bossctl store check --address s3:x --credentials key cluster.toml",
         ] {
             assert_eq!(line(wrong).expect_err(wrong).exit(), Exit::Usage, "{wrong}");

@@ -11,7 +11,7 @@ use crate::playground::cluster::find_bossd;
 const UNFIT: i32 = 1;
 
 pub fn check(args: &args::StoreCheck) -> Result<Exit, Failure> {
-    let file = match (&args.file, &args.credentials) {
+    let file = match (&args.file, args.credentials.as_ref().or(args.ca.as_ref())) {
         (Some(file), _) => Some(file.clone()),
         // No configuration is read.
         (None, Some(_)) => None,
@@ -24,6 +24,9 @@ pub fn check(args: &args::StoreCheck) -> Result<Exit, Failure> {
     }
     if let Some(file) = &args.credentials {
         command.arg("--credentials").arg(file);
+    }
+    if let Some(file) = &args.ca {
+        command.arg("--ca").arg(file);
     }
     Ok(match run(command, &[UNFIT, WRONG], args.json)? {
         0 => Exit::Done,

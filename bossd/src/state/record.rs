@@ -44,9 +44,19 @@ pub struct RecordText {
 /// Why an object is not the record of this member.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct NoRecord {
-    /// It belongs to another cluster, or to a later version, so a leader must not replace it.
+    /// It belongs to another program, another cluster or a later version, so a leader must not replace
+    /// it.
     pub is_foreign: bool,
     pub why: String,
+}
+
+/// Returns the problem and its remedy if an object is not even the beginning of a record.
+pub fn other_data(bytes: &[u8]) -> Option<&'static str> {
+    let is_ours = bytes.iter().zip(MAGIC.as_bytes()).all(|(found, wanted)| found == wanted);
+    (!is_ours).then_some(
+        "the object has data that bossd has not written: use another key. If nothing needs that data, \
+         delete the object",
+    )
 }
 
 #[derive(Serialize, Deserialize)]
@@ -134,10 +144,13 @@ impl RecordText {
     pub fn parse(&self, bytes: &[u8], state: &ClusterState) -> Result<Record, NoRecord> {
         let damaged =
             |why: &str| strange(format!("the object is no record of boss: {}", shown(why)));
+        if let Some(why) = other_data(bytes) {
+            return Err(NoRecord { is_foreign: true, why: why.to_owned() });
+        }
         let text = std::str::from_utf8(bytes).map_err(|_| damaged("it is no text"))?;
         let (header, rest) = text.split_once('\n').unwrap_or((text, ""));
         let format = header.strip_prefix(MAGIC).and_then(|number| number.parse::<u32>().ok());
-        let format = format.ok_or_else(|| damaged("it begins with other words"))?;
+        let format = format.ok_or_else(|| damaged("it names no format"))?;
         if format > FORMAT {
             return Err(NoRecord {
                 is_foreign: true,

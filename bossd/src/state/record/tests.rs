@@ -84,9 +84,17 @@ fn only_the_record_of_another_cluster_or_a_later_version_must_not_be_replaced() 
     assert!(why.is_foreign && why.why.contains("named db\\n: use"), "{why:?}");
     let later = beta.parse(b"boss record 2\nfurther lines", &record().state);
     assert!(later.expect_err("a later format").is_foreign);
-    for damaged in
-        [b"".as_slice(), b"<html>", b"boss record 1\n", b"boss record 1\nA\n{}\n", &[255]]
-    {
+    for data in [b"postgres://db".as_slice(), b"<html>", &[255]] {
+        let why = beta.parse(data, &record().state).expect_err("no record");
+        assert!(why.is_foreign && why.why.contains("use another key"), "{why:?}");
+    }
+    for damaged in [
+        b"".as_slice(),
+        b"boss",
+        b"boss record 1\n",
+        b"boss record 1\nA\n{}\n",
+        b"boss record \xff",
+    ] {
         let why = beta.parse(damaged, &record().state).expect_err("no record");
         assert!(!why.is_foreign && why.why.contains("no record of boss"), "{why:?}");
     }

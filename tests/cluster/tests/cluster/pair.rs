@@ -257,6 +257,24 @@ fn a_deleted_record_gets_a_new_life_by_itself() {
 }
 
 #[test]
+fn the_check_finds_a_store_that_only_the_cluster_lists() {
+    let (_store, bed, boss) = start();
+    let node = bed.node(boss.index);
+    let text = fs::read_to_string(node.config()).expect("its file");
+    fs::write(node.config(), harness::observers::without(&text, &["tie"])).expect("written");
+    let own = node.dir.join("node.toml");
+    let text = fs::read_to_string(&own).expect("its file");
+    fs::write(own, format!("{text}\n[store]\n")).expect("written");
+    until("the copy of the settings", || {
+        let copy = fs::read_to_string(node.dir.join("tls/node.cluster")).ok()?;
+        copy.contains("\"tie\"").then_some(())
+    });
+    let mut command = std::process::Command::new(harness::bossd());
+    let output = command.arg("--check-store").arg(node.config()).output().expect("it runs");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+}
+
+#[test]
 fn a_boss_that_needs_a_restored_record_demotes() {
     demotes_after(|store| store.restore(1));
 }

@@ -71,7 +71,7 @@ async fn a_record_that_one_server_has_written_is_found_by_the_other() {
     let other = text(&authority, "beta", 8);
     let foreign = ask(&store, &other, StoreOrder::Read, &state).await;
     assert!(matches!(foreign, StoreAnswer::Strange { tag: None, .. }), "{foreign:?}");
-    store.object.replace(Some(Object { tag: "1".to_owned(), bytes: b"<html>".to_vec() }));
+    store.object.replace(Some(Object { tag: "1".to_owned(), bytes: b"boss rec".to_vec() }));
     let damaged = ask(&store, &beta, StoreOrder::Read, &state).await;
     assert!(matches!(&damaged, StoreAnswer::Strange { tag: Some(it), .. } if *it == tag));
 }
