@@ -193,7 +193,12 @@ impl Node {
         };
         let supports_until = progress.and_then(|progress| progress.supports_until);
         if supports_until.is_none_or(|until| until.over_when_either(now)) {
-            return Some("it does not answer the leader; start bossd there");
+            let is_store = self.hard.state.members.store().is_some_and(|(name, _)| name == node);
+            return Some(if is_store {
+                "its store does not answer the leader; try `bossctl store check`"
+            } else {
+                "it does not answer the leader; start bossd there"
+            });
         }
         let disk_ok = progress.is_some_and(|progress| progress.facts.disk_ok);
         (!disk_ok).then_some("its disk refuses writes; make room there")

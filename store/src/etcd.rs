@@ -167,13 +167,17 @@ fn parse<T: DeserializeOwned>(response: &Response) -> Result<T, Failure> {
                 .to_owned(),
         ));
     }
-    if ["user name is empty", "authentication failed", "permission denied"]
-        .iter()
-        .any(|known| message.contains(known))
-    {
+    if message.contains("permission denied") {
+        return Err(Failure::Refused(
+            "etcd denies this user the key: allow it to read and write all keys that begin like it, \
+             with `etcdctl role grant-permission --prefix ROLE readwrite KEY`"
+                .to_owned(),
+        ));
+    }
+    if ["user name is empty", "authentication failed"].iter().any(|known| message.contains(known)) {
         return Err(Failure::Refused(
             "etcd refuses the credentials: [store] credentials needs a file with `user = ...` and \
-             `password = ...`, and this user must be allowed to read and write the key"
+             `password = ...` of a user that etcd knows"
                 .to_owned(),
         ));
     }

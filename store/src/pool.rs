@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use rustls::{AlertDescription, ClientConfig, RootCertStore};
+use rustls::{AlertDescription, CertificateError, ClientConfig, RootCertStore};
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, ServerName};
 use tokio::task::JoinSet;
@@ -146,9 +146,16 @@ impl Pool {
         let host = &self.host;
         let inner = error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>());
         match inner {
+            Some(rustls::Error::InvalidCertificate(
+                CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
+            )) => Failure::Refused(format!(
+                "the certificate of {host} is for another name ({error}): use a name in the address \
+                 that the certificate has"
+            )),
             Some(rustls::Error::InvalidCertificate(_)) => Failure::Refused(format!(
                 "the certificate of {host} cannot be verified ({error}): name the certificate of \
-                 its authority in [store] ca, and see that the clock of this server is right"
+                 its authority in [store] ca (or --ca of a check), and see that the clock of this \
+                 server is right"
             )),
             Some(rustls::Error::AlertReceived(AlertDescription::ProtocolVersion)) => {
                 Failure::Refused(format!(
@@ -169,6 +176,8 @@ pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 fn tls(name: &str, ca_pem: &[u8]) -> Result<Tls, String> {
     let mut roots = RootCertStore::empty();
+    // Some editors begin a file with a byte-order mark.
+    let ca_pem = ca_pem.strip_prefix(b"\xef\xbb\xbf").unwrap_or(ca_pem);
     // Bundles of the system have certificates that this library does not know. They are left out.
     roots.add_parsable_certificates(CertificateDer::pem_slice_iter(ca_pem).flatten());
     if roots.is_empty() {

@@ -64,6 +64,13 @@ fn what_is_no_answer_of_etcd_says_nothing() {
 }
 
 #[test]
+fn a_missing_permission_is_not_blamed_on_the_password() {
+    let denied = response(403, r#"{"message":"etcdserver: permission denied"}"#);
+    let Err(Failure::Refused(why)) = Etcd::object(&denied) else { panic!("it is refused") };
+    assert!(why.contains("--prefix") && !why.contains("password"), "{why}");
+}
+
+#[test]
 fn a_user_gets_a_token_first() {
     assert!(etcd(None).login().is_none());
     let user = Secret::User { name: "boss".to_owned(), password: "a\"b".to_owned() };

@@ -74,6 +74,23 @@ async fn a_server_with_an_unknown_certificate_gets_no_request() {
     assert!(server.state().requests.is_empty());
 }
 
+#[tokio::test]
+async fn a_certificate_for_another_name_is_not_blamed_on_its_authority() {
+    let (server, certificate) = start();
+    let place = Place::parse(&format!("s3:https://{}/bucket/web", server.address)).unwrap();
+    let credentials = Credentials::parse(CREDENTIALS, Kind::S3).unwrap();
+    let client = Client::new(place, Some(credentials), certificate.as_bytes()).unwrap();
+    let Err(Failure::Refused(why)) = client.read().await else { panic!("it is refused") };
+    assert!(why.contains("another name") && !why.contains("[store] ca"), "{why}");
+}
+
+#[tokio::test]
+async fn the_file_of_the_authority_can_come_from_windows() {
+    let (server, certificate) = start();
+    let file = format!("\u{feff}{}", certificate.replace('\n', "\r\n"));
+    assert_eq!(client(&server, &file).unwrap().read().await, Ok(None));
+}
+
 #[test]
 fn https_needs_the_certificate_of_an_authority() {
     let (server, _) = start();

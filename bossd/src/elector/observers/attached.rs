@@ -142,7 +142,7 @@ impl Present {
 }
 
 fn shortened(report: Report) -> Report {
-    let trouble = report.trouble.as_deref().map(cut_trouble);
+    let trouble = report.trouble.map(|text| cut_trouble(&text));
     Report { trouble, ..report }
 }
 

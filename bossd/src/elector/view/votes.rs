@@ -21,6 +21,12 @@ pub(super) fn advice(status: &Status) -> Option<String> {
         }
         return about_number(quorum.voters);
     }
+    if let Some(tie) = record_of_former_servers(status) {
+        return Some(format!(
+            "both servers have other state directories than the record of {tie} names: see \"Both \
+             servers have lost /var/lib/boss\" in boss-witness(7)"
+        ));
+    }
     // A pair starts only with both servers: a store has no vote in a cluster without a state.
     let has_started = status.this.state_version.index > 0;
     let lacks_server =
@@ -53,6 +59,18 @@ pub(super) fn advice(status: &Status) -> Option<String> {
          on a voter makes that server go on without them"
     ))
 }
+
+/// Returns the name of the record of a pair whose servers have both lost their state directories.
+fn record_of_former_servers(status: &Status) -> Option<&str> {
+    let (records, servers): (Vec<_>, Vec<_>) =
+        status.members.iter().filter(|it| it.voter).partition(|it| it.store.is_some());
+    let is_new = |it: &&Member| it.vote_lost.as_ref().is_some_and(|why| why.contains(OTHER_STATE));
+    let record = records.first().filter(|_| servers.len() == 2 && servers.iter().all(is_new))?;
+    Some(&record.name)
+}
+
+/// Why the vote of a member with a new state directory does not count.
+pub(super) const OTHER_STATE: &str = "it has another state directory";
 
 /// Returns the advice for an even number of voters.
 pub(super) fn about_number(voters: u32) -> Option<String> {
@@ -120,6 +138,16 @@ mod tests {
         let text = format!("a: {LOST}, and what to do");
         status.alarms.push(Alarm { level: Level::Degraded, text });
         assert_eq!(advice(&status), None, "the alarm says it");
+    }
+
+    #[test]
+    fn a_pair_that_has_lost_both_state_directories_is_not_told_to_bring_servers_back() {
+        let mut status = status(&["a", "b", "tie"], 1);
+        status.members[2].store = Some(StoreStatus::default());
+        status.members[0].vote_lost = Some(OTHER_STATE.to_owned());
+        assert!(advice(&status).expect("told").starts_with("bring back"));
+        status.members[1].vote_lost = Some(OTHER_STATE.to_owned());
+        assert!(advice(&status).expect("told").contains("Both servers have lost /var/lib/boss"));
     }
 
     #[test]

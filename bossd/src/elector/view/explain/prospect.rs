@@ -31,6 +31,9 @@ pub(super) fn if_lost(about: &ExplainedNode<'_>) -> String {
     if let Some(text) = boss.and_then(|boss| store_grounds::prospect(about, boss)) {
         return format!("{if_it_died}, {text}");
     }
+    if let Some(text) = store_grounds::promised_away(about).filter(|_| boss.is_none()) {
+        return format!("{if_it_died}, {text}");
+    }
     // The successor needs the store, and this node's own view of it does not count.
     let votes = |member: &Member| member.votes_now() || (boss.is_some() && member.store.is_some());
     let left =

@@ -62,6 +62,17 @@ pub(super) fn prospect(about: &ExplainedNode<'_>, boss: &str) -> Option<String> 
     is_unusable.then(|| format!("no node could become boss: {name} cannot use {tie}"))
 }
 
+/// Returns what a server that knows no boss waits for, if the record has a promise to the other one.
+pub(super) fn promised_away(about: &ExplainedNode<'_>) -> Option<String> {
+    let (tie, store) = store_status::of(about.status)?;
+    let me = &about.status.node;
+    let promise = store.promise.as_ref().filter(|it| it.to != *me && it.left_ms > 0)?;
+    Some(format!(
+        "{me} could become boss only if {} stops renewing its promise in {}",
+        promise.to, tie.name
+    ))
+}
+
 /// Returns how much longer a failover takes until the boss has released the record (N8), and the clause
 /// that says why.
 pub(super) fn delay(about: &ExplainedNode<'_>, boss: &str) -> Option<(Span, String)> {
@@ -108,6 +119,8 @@ mod tests {
         let (holds, text) = told(&beta(promise("alpha", 7_000)), "N2").expect("told");
         assert_eq!(holds, Some(false));
         assert!(text.contains("in 7000 ms if alpha does not renew"), "{text}");
+        let next = beta(promise("alpha", 7_000)).if_lost;
+        assert!(next.contains("only if alpha stops renewing its promise in gamma"), "{next}");
         assert_eq!(told(&beta(promise("alpha", 0)), "N2"), None, "it is over");
         let own = StoreStatus { in_use: true, ..promise("beta", 7_000) };
         assert_eq!(told(&beta(own), "N5").expect("told").0, Some(true));

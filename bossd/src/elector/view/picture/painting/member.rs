@@ -12,6 +12,7 @@ use crate::elector::view::picture::Background;
 use crate::elector::view::picture::healths::REPORTS_WITHIN;
 use crate::elector::view::store_status;
 use crate::elector::view::versions::FIRST;
+use crate::elector::view::votes::OTHER_STATE;
 
 impl Background {
     /// Returns a member as this node sees it.
@@ -139,9 +140,7 @@ impl Background {
         if let (Some(known), Some(life)) = (member.incarnation, life)
             && known != life
         {
-            let text = format!(
-                "it has another state directory (incarnation {life}) than the cluster knows"
-            );
+            let text = format!("{OTHER_STATE} (incarnation {life}) than the cluster knows");
             return Some(match snapshot.state.way_back(name, life) {
                 WayBack::OldDirectory => text,
                 WayBack::NewIncarnation => format!(
