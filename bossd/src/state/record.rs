@@ -50,10 +50,12 @@ pub struct NoRecord {
     pub why: String,
 }
 
-/// Returns the problem and its remedy if an object is not even the beginning of a record.
+/// Returns the problem and its remedy if an object has data that is not even the beginning of a record.
 pub fn other_data(bytes: &[u8]) -> Option<&'static str> {
     let is_ours = bytes.iter().zip(MAGIC.as_bytes()).all(|(found, wanted)| found == wanted);
-    (!is_ours).then_some(
+    // A crash can leave a file full of zeros.
+    let is_blank = bytes.iter().all(|byte| *byte == 0 || byte.is_ascii_whitespace());
+    (!is_ours && !is_blank).then_some(
         "the object has data that bossd has not written: use another key. If nothing needs that data, \
          delete the object",
     )

@@ -90,6 +90,7 @@ fn only_the_record_of_another_cluster_or_a_later_version_must_not_be_replaced() 
     }
     for damaged in [
         b"".as_slice(),
+        b"\0\0\n",
         b"boss",
         b"boss record 1\n",
         b"boss record 1\nA\n{}\n",
