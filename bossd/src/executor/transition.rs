@@ -136,8 +136,8 @@ pub(super) struct Transitions {
     /// What the log says about them.
     attempts: Rc<RefCell<Attempts>>,
     facts: HookFacts,
-    /// The elector has lost the boss that `facts` may name.
-    follows_nobody: bool,
+    /// The boss that the elector follows. `facts` can name an earlier one.
+    followed: Option<String>,
 }
 
 impl Transitions {
@@ -191,7 +191,7 @@ impl Transitions {
             failed_demotes: 0,
             attempts: Rc::default(),
             facts,
-            follows_nobody: false,
+            followed: None,
         }
     }
 

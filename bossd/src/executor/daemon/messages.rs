@@ -34,10 +34,7 @@ impl Daemon {
                 self.transitions.learn(facts);
                 self.machine.borrow_mut().handle_revoke(now, Epoch(epoch));
             }
-            ToExecutor::Follow { facts } => {
-                self.transitions.set_follows(true);
-                self.transitions.follow(facts);
-            }
+            ToExecutor::Follow { facts } => self.transitions.follow(facts),
             ToExecutor::Reassert { epoch, facts } => {
                 self.environment.network.announce();
                 self.transitions.reassert(Epoch(epoch), facts);
@@ -53,7 +50,7 @@ impl Daemon {
             }
             ToExecutor::Status(text) => systemd::status(&text),
             ToExecutor::Known { boss, until } => {
-                self.transitions.set_follows(boss.is_some());
+                self.transitions.set_followed(boss.as_ref().map(|(name, ..)| name.clone()));
                 self.known = boss.map(|(name, address, epoch)| ReportedBoss {
                     name,
                     address,

@@ -112,6 +112,10 @@ impl Transitions {
         if !is_free || !is_settled {
             return;
         }
+        // The list with the next boss is on its way.
+        if self.members.waiting.as_ref().is_some_and(|call| self.is_outdated(&call.facts)) {
+            return;
+        }
         let Some(call) = self.members.waiting.take() else { return };
         let news = changes(self.members.known.as_deref().unwrap_or_default(), &call.members);
         if news.is_empty() {

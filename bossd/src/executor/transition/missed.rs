@@ -71,8 +71,11 @@ impl Transitions {
         self.fault.repeat_missed();
         self.role.repeat_missed();
         self.members.repeat_missed();
-        if let Some(facts) = self.missed.follow.take() {
+        if let Some(facts) = self.missed.follow.take_if(|facts| facts.current == self.followed) {
             self.follow(facts);
+        } else if self.missed.follow.is_some() {
+            // That boss is lost, and may come back.
+            self.missed.after = Some(now.plus(BEFORE_REPEAT));
         }
     }
 }

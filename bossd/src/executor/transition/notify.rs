@@ -22,6 +22,7 @@ pub(super) const BETWEEN_REASSERTS: Span = Span::from_secs(5);
 impl Transitions {
     /// Another node is boss: calls the `follow` hooks when it is their turn.
     pub(crate) fn follow(&mut self, facts: HookFacts) {
+        self.followed.clone_from(&facts.current);
         self.follow = Some(facts);
         self.missed.forget_follow();
         self.interrupt_members();

@@ -7,9 +7,15 @@ use super::Transitions;
 use crate::ipc::HookFacts;
 
 impl Transitions {
-    /// Stores whether the elector follows a boss now.
-    pub(in crate::executor) fn set_follows(&mut self, follows: bool) {
-        self.follows_nobody = !follows;
+    /// Stores which boss the elector follows now.
+    pub(in crate::executor) fn set_followed(&mut self, boss: Option<String>) {
+        self.followed = boss;
+    }
+
+    /// Returns whether another node has become boss since these facts.
+    pub(super) fn is_outdated(&self, facts: &HookFacts) -> bool {
+        let (then, now) = (&facts.current, &self.facts.current);
+        then.is_some() && now.is_some() && then != now && facts.epoch < self.facts.epoch
     }
 
     /// Replaces the names of the members, also for the calls that wait.
@@ -25,7 +31,7 @@ impl Transitions {
     pub(super) fn present_facts(&self, acting: Option<Epoch>, reason: String) -> HookFacts {
         let facts = HookFacts { reason, previous: None, ..self.facts.clone() };
         let names_me = facts.current.as_deref() == Some(self.config.node.name.as_str());
-        let is_gone = if names_me { acting.is_none() } else { self.follows_nobody };
+        let is_gone = if names_me { acting.is_none() } else { facts.current != self.followed };
         if is_gone { HookFacts { current: None, current_address: None, ..facts } } else { facts }
     }
 }

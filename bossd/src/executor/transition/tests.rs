@@ -8,6 +8,7 @@ mod left_over;
 mod members_hooks;
 mod messages;
 mod missed;
+mod present;
 mod reassert;
 mod role;
 mod slow_check;

@@ -55,6 +55,20 @@ fn a_follow_is_repeated() {
 }
 
 #[test]
+fn a_follow_is_repeated_only_while_its_boss_is_known() {
+    run(async {
+        let mut queue = queue("$BOSS_CURRENT");
+        queue.misses_without_repeat(|queue| queue.follow("beta")).await;
+        queue.transitions.set_followed(None);
+        queue.transitions.repeat_missed(clock::now().plus(BEFORE_REPEAT));
+        assert!(queue.next().await.is_none(), "beta is lost");
+        queue.transitions.set_followed(Some("beta".to_owned()));
+        queue.transitions.repeat_missed(clock::now().plus(BEFORE_REPEAT.times(2)));
+        assert_eq!(queue.repeated().await, ["follow beta"]);
+    });
+}
+
+#[test]
 fn a_follow_is_not_repeated_if_another_one_has_come_meanwhile() {
     run(async {
         let mut queue = queue("$BOSS_CURRENT");
