@@ -29,6 +29,9 @@ use super::{CLOSE_LIMIT, INTRODUCTION_LIMIT, PeerEvent, newcomers, wait};
 use crate::clock::now;
 use crate::journal;
 
+const CLONED: &str = "two running servers have its certificate and state directory. Stop the copy at \
+                      once: both may act";
+
 /// A connection for which Hello and Welcome were exchanged and accepted.
 pub(super) struct CandidateConnection {
     pub(super) connection: Connection,
@@ -50,6 +53,8 @@ pub(super) struct PeerLink {
     /// `None` is the result if the peer has connected before it was its turn.
     dialling: Option<Pending<Option<Result<CandidateConnection, Setback>>>>,
     backoff: Backoff,
+    /// The process of the peer that another one has replaced last. It cannot return if it has ended.
+    replaced: Option<u64>,
 }
 
 type Pending<T> = Pin<Box<dyn Future<Output = T> + Send>>;
@@ -84,6 +89,7 @@ impl PeerLink {
             waiting: None,
             dialling: None,
             backoff: Backoff::new(),
+            replaced: None,
         }
     }
 
@@ -181,6 +187,9 @@ impl PeerLink {
         match self.current.as_ref().map(|current| choose(current.facts, new.facts, we_are_lower)) {
             None => self.adopt(new).await,
             Some(Choice::Replace(why)) => {
+                let why = if self.replaced == Some(new.facts.session) { CLONED } else { why };
+                let session = self.current.as_ref().map(|current| current.facts.session);
+                self.replaced = session.filter(|it| *it != new.facts.session).or(self.replaced);
                 self.lose(&format!("{}: {why}", self.peer.name)).await;
                 self.adopt(new).await;
             }

@@ -155,6 +155,30 @@ async fn another_incarnation_does_not_take_the_place_of_the_one_that_the_cluster
 }
 
 #[tokio::test]
+async fn a_process_that_returns_after_another_one_is_named_as_a_copy() {
+    let cluster = Cluster::of(&["alpha", "beta"]);
+    let settings = cluster.settings("alpha");
+    let mut alpha = Node::start(settings.clone());
+    let material = cluster.authority.issue("web", "beta");
+    let mut open = Vec::new();
+    for (session, loss) in [
+        (1, None),
+        (2, Some("it restarted")),
+        (3, Some("it restarted")),
+        (2, Some("Stop the copy")),
+    ] {
+        let raw = Raw::dial(free_address(), &material, settings.listen, "alpha.web.boss").await;
+        let answer = raw.say(&Hello { session, ..hello_of(&settings, "beta") }).await;
+        open.push((raw, answer));
+        if let Some(wanted) = loss {
+            let reason = alpha.lost("beta").await;
+            assert!(reason.contains(wanted), "{reason}");
+        }
+        alpha.connected("beta").await;
+    }
+}
+
+#[tokio::test]
 async fn another_major_version_is_refused_before_its_hello_is_read() {
     let cluster = Cluster::of(&["alpha", "beta"]);
     let settings = cluster.settings("alpha");
