@@ -23,6 +23,11 @@ pub fn nowhere() -> String {
     NOWHERE.to_string()
 }
 
+/// Returns whether this list is the copy that `me` had as such an observer.
+pub fn is_own_copy(members: &Members, me: &NodeId) -> bool {
+    members.find(me).is_some_and(|member| member.address == Address::Ip(NOWHERE))
+}
+
 /// Returns the members of a list without the entry of [`with_observer`], which no operator has written.
 pub(super) fn real_members(members: &Members) -> impl Iterator<Item = (&NodeId, &Member)> {
     members.iter().filter(|(_, member)| member.address != Address::Ip(NOWHERE))

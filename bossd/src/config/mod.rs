@@ -43,7 +43,7 @@ use election::{Address, ClusterState, NodeId, Span};
 use serde::{Deserialize, Serialize};
 
 pub use address::{AddressConfig, AddressOptions, NotAnAddress, VirtualIp};
-pub use attach::{Attach, nowhere, with_observer};
+pub use attach::{Attach, is_own_copy, nowhere, with_observer};
 pub use basics::{NodeBasics, member_elsewhere};
 pub use canonical::{
     LONGEST_CANONICAL, can_be_applied, canonical_of, differences, differing_keys, is_of_members,

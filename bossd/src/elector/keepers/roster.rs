@@ -16,7 +16,7 @@ use election::{
 use tracing::{debug, info};
 
 use crate::clock;
-use crate::config::Attach;
+use crate::config::{Attach, is_own_copy};
 use crate::elector::driver::Driver;
 use crate::elector::peers::wire::{self, FrameSender, MemberList, kind};
 use crate::elector::peers::{Frame, PeerAddress};
@@ -217,6 +217,10 @@ impl Driver {
 
     /// M6: hands the leader's cluster state to the core, which finds out that this node was removed.
     pub(crate) fn handle_removed(&mut self, leader: &str, state: Vec<u8>) {
+        if is_own_copy(&self.node.state().members, self.background.me()) {
+            // It was never a member. With a list that lacks it, it could not attach again.
+            return;
+        }
         let (cluster, node) = (self.background.cluster_id(), NodeId::new(leader));
         let sender = FrameSender { cluster, node, incarnation: election::Incarnation(0) };
         let mut envelope = match wire::decode_election(&Frame::new(kind::PUBLISH, state), sender) {

@@ -136,7 +136,7 @@ pub(super) fn done(change: &MemberChange, before: &Members) -> (String, Option<S
             };
             let text = format!(
                 "{node} is a member: {kind}. Next, install its certificate and a cluster.toml in \
-                 which it is an observer on {node}, and start bossd there"
+                 which it is an observer on {node}, and start or restart bossd there"
             );
             (text, Some(format!("{MEMBER} remove {node}")))
         }

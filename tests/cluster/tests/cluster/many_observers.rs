@@ -217,6 +217,41 @@ fn observers_become_voters_that_reach_each_other() {
 }
 
 #[test]
+fn an_observer_that_starts_as_a_member_too_early_says_so_and_can_attach_again() {
+    let names = ["alpha", "web-1"];
+    let plan = Plan { election: plan().election, ..quick(&names) };
+    let mut bed = Bed::prepare_at(&plan, &observers::places(names.len()));
+    let file = bed.node(1).config();
+    let as_member = fs::read_to_string(&file).expect("a file");
+    attach(&bed);
+    let as_observer = fs::read_to_string(&file).expect("a file");
+    bed.start_all().expect("started");
+    let first = bed.boss();
+    let has_role = |status: &Status| {
+        status.boss.is_some() && status.member("web-1").is_some_and(|it| it.role.is_some())
+    };
+    says(&mut bed, 1, "it has its role", has_role);
+    bed.node(1).stop();
+    bed.gone(1);
+    // The cluster state changes meanwhile.
+    crate::steps::restart(&mut bed, 0);
+    bed.until("a later reign", |seen| {
+        seen[0].status()?.boss.as_ref().filter(|it| it.epoch > first.epoch).map(drop)
+    });
+
+    fs::write(&file, as_member).expect("written");
+    bed.start_node(1).expect("started");
+    bed.logged(1, "is not a member of cluster test any more");
+    says(&mut bed, 1, "it names the remedy", |status| {
+        let reasons = status.posture.reasons.join("\n");
+        reasons.contains("or remove its section") && !reasons.contains("force-new-cluster")
+    });
+    fs::write(&file, as_observer).expect("written");
+    crate::steps::restart(&mut bed, 1);
+    says(&mut bed, 1, "it has its role again", has_role);
+}
+
+#[test]
 fn an_observer_is_told_the_boss_when_its_hooks_are_in_order_again() {
     let plan = with_script(quick(&["alpha", "web-1"]), "50-tells", TELLS);
     let mut bed = Bed::prepare_at(&plan, &observers::places(2));

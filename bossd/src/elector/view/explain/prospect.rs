@@ -5,6 +5,7 @@ use election::{Timing, WhenAllFail};
 
 use super::{ExplainedNode, store_grounds};
 use crate::elector::view::posture::detached;
+use crate::elector::view::roles::is_attached;
 use crate::elector::view::store_status;
 
 pub(super) fn if_lost(about: &ExplainedNode<'_>) -> String {
@@ -15,7 +16,8 @@ pub(super) fn if_lost(about: &ExplainedNode<'_>) -> String {
         Some(boss) => format!("if {boss} died now"),
         None => "as things are".to_owned(),
     };
-    if detached(status).is_some() {
+    // An attached observer does not know the checks of the members.
+    if detached(status).is_some() || status.member(&status.node).is_some_and(is_attached) {
         return format!("{} cannot tell what happens next: ask a member", status.node);
     }
     if about.snapshot.state.paused.is_some() {

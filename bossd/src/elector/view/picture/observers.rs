@@ -7,8 +7,10 @@ use control::model;
 use election::Members;
 
 use super::Background;
+use crate::config::is_own_copy;
 use crate::elector::observers::Observers;
 use crate::elector::observers::attached::{ObserverList, sum};
+use crate::elector::observers::follow::DETACHED;
 use crate::elector::peers::wire::Said;
 
 /// The messages that observers can still get. Each picture passes on the latest ones.
@@ -39,10 +41,17 @@ impl Background {
     }
 
     /// Returns a remark and an alarm of an observer.
-    pub(super) fn following(&self) -> (Option<String>, Option<model::Alarm>) {
+    pub(super) fn following(&self, members: &Members) -> (Option<String>, Option<model::Alarm>) {
+        let me = self.me();
         match &self.observers {
-            Observers::Follows(following) => {
-                (following.note(), following.alarm(self.me().as_str()))
+            Observers::Follows(following) => (following.note(), following.alarm(me.as_str())),
+            _ if is_own_copy(members, me) => {
+                let text = format!(
+                    "{me} is {DETACHED}: its cluster.toml lists it as a member, but it has not heard \
+                     that it was added. Run `bossctl member add {me} ADDRESS` on a member, or remove \
+                     its section and restart bossd"
+                );
+                (None, Some(model::Alarm { level: model::Level::Degraded, text }))
             }
             Observers::None | Observers::Accepts(_) => (None, None),
         }

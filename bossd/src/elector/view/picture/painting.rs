@@ -47,7 +47,7 @@ impl Background {
         // A shadow has no tasks and no hooks, so it gets no role.
         let rules: &[RoleRule] = if self.config.node.shadow { &[] } else { &state.policy.roles };
         let shared_out = roles::shown(rules, &members);
-        let (follows, detached) = self.following();
+        let (follows, detached) = self.following(&state.members);
         let mut status = Status {
             cluster: self.config.cluster.name.clone(),
             cluster_id: cluster_id(self.cluster, state.founding),
