@@ -37,6 +37,8 @@ pub(crate) struct Campaign {
     pub without_lease: u32,
     /// L2: until then this node neither campaigns nor takes over from another leader.
     pub no_lease_until: Moment,
+    /// N11: until then this node does not campaign, unless it can be boss.
+    pub gives_way_until: Moment,
     /// Fewer than a quorum answered lately. Until then no leader hands over to this node by
     /// preference.
     pub cut_off_until: Moment,
@@ -219,6 +221,7 @@ impl Node {
         self.campaign.failures = 0;
         self.campaign.jitter = Span::ZERO;
         self.campaign.not_before = now;
+        self.campaign.gives_way_until = self.campaign.gives_way_until.earliest(now);
         self.campaign.yielded = false;
         self.trials.remove(&env.from);
         if self.leader.as_ref() != Some(&env.from) {
@@ -291,6 +294,8 @@ impl Node {
         }
         let free = self.promise.until.latest(self.campaign.not_before);
         let free = free.latest(self.campaign.no_lease_until);
+        let gives_way = self.gives_way_for(now) > Span::ZERO;
+        let free = if gives_way { free.latest(self.campaign.gives_way_until) } else { free };
         let free = self.own_lease.map_or(free, |lease| free.latest(lease.until));
         if !free.over_when_both(now) {
             return Some(free);

@@ -150,6 +150,7 @@ impl Node {
             self.advance_phase(now);
             self.advance_handover(now);
             self.publish_if_due(now);
+            self.give_way_if_due(now);
         }
     }
 

@@ -126,6 +126,7 @@ impl Node {
         self.campaign.votes = self.campaign.votes.min(MOST_FAILURES + 1);
         self.campaign.without_lease = self.campaign.without_lease.min(MOST_FAILURES);
         forget_when_over(&mut self.campaign.cut_off_until, now);
+        forget_when_over(&mut self.campaign.gives_way_until, now);
         if matches!(self.standing, Mode::Follower) && !self.is_cut_off(now) {
             self.campaign.answered.clear();
         }
@@ -349,11 +350,13 @@ impl Campaign {
             yielded: _,
             without_lease: _,
             no_lease_until,
+            gives_way_until,
             cut_off_until,
             answered: _,
         } = self;
         earlier(not_before, passed);
         earlier(no_lease_until, passed);
+        earlier(gives_way_until, passed);
         earlier(cut_off_until, passed);
     }
 }

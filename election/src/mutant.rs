@@ -294,6 +294,10 @@ mutants! {
     N8CountsOldWrites,
     /// N10: a promise that was lost, and a record that was brought back, go unnoticed.
     N10TrustsTheStore,
+    /// N11: a leader that cannot be boss goes on renewing its promise in the record.
+    N11KeepsTheRecord,
+    /// N11: it gives way although it has won alone.
+    N11GivesWayAgain,
     /// X7: a demote that has failed is not tried again.
     X7GivesUp,
     /// X7: a new elector reports no effects although some may be active.

@@ -196,6 +196,7 @@ impl Node {
                 yielded: false,
                 without_lease: 0,
                 no_lease_until: now,
+                gives_way_until: Moment::default(),
                 cut_off_until: now,
                 answered: BTreeSet::new(),
             },

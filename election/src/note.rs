@@ -146,6 +146,7 @@ impl Note {
             Self::FoundedAnew { .. } => Some("M7"),
             Self::CorruptTerm { .. } => Some("T0"),
             Self::SteppedDown { reason: Reason::LeaseOver | Reason::NoLease, .. } => Some("L2"),
+            Self::SteppedDown { reason: Reason::GivesWay, .. } => Some("N11"),
             _ => None,
         }
     }

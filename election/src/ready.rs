@@ -96,6 +96,8 @@ pub enum Reason {
     NoLease,
     /// Another node leads in a higher term.
     HigherTerm,
+    /// N11: it cannot be boss, and only its promise in the record keeps the other server out.
+    GivesWay,
 }
 
 /// The output of a node.
@@ -266,6 +268,9 @@ impl fmt::Display for Reason {
             Self::LettingGoFailed => "demote failed",
             Self::LeaseOver => "lease over",
             Self::NoLease => "no quorum acknowledged in time",
+            Self::GivesWay => {
+                "it cannot be boss, and gives way to the server that it does not hear"
+            }
             Self::HigherTerm => "another node leads a higher term",
         })
     }

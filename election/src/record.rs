@@ -1,10 +1,11 @@
-//! A record in a store as a member with a vote (PROTOCOL.md 6, N1 to N10). The record has no elector.
+//! A record in a store as a member with a vote (PROTOCOL.md 6, N1 to N11). The record has no elector.
 //! Each server has a [`Proxy`], which answers its own node's messages to that member by the rules of a
 //! voter, with the record as its memory. The record is changed only by compare-and-swap.
 //!
 //! This part is as pure as the rest: requests to the store go out, answers and the time come in.
 
 mod answers;
+mod give_way;
 mod lead;
 mod node;
 mod proxy;

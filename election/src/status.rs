@@ -58,6 +58,8 @@ pub struct Snapshot {
     pub lease_left: Option<Span>,
     /// The rest of the node's promise.
     pub promise_left: Span,
+    /// N11: for how much longer this node leaves the election to the other server.
+    pub gives_way_for: Span,
     pub promise_to: Option<NodeId>,
     pub facts: Facts,
     /// Why the node cannot be boss. With [`Ineligible::Ill`] it can be if all others are ill too
@@ -120,6 +122,7 @@ impl Node {
             committed: self.committed(),
             lease_left: lease.map(|lease| lease.left(now)),
             promise_left: self.promise.left(now),
+            gives_way_for: self.gives_way_for(now),
             promise_to: self.promise.to.as_ref().map(|(node, _)| node.clone()),
             facts: self.facts,
             ineligible: self.ineligible(&self.me, now).or_else(|| self.unhealthy(&self.me, now)),

@@ -96,7 +96,9 @@ impl Proxy {
         let is_wanted = node.needs_store(&self.store);
         self.is_quiet = has_settled && !is_wanted;
         let is_covered = self.cover.is_some_and(|cover| cover.term == leader.term);
-        let is_needed = !others || is_wanted || (is_covered && !self.is_quiet);
+        // A leader whose disk refuses writes is about to leave. Its successor would wait for a promise.
+        let is_alone = !others && node.facts.disk_ok;
+        let is_needed = is_alone || is_wanted || (is_covered && !self.is_quiet);
         // R1: no heartbeat is sent until the refresh is won, and its vote comes first.
         if leader.refresh.is_some() || !self.may_ask(now, is_needed) {
             return;

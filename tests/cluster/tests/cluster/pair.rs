@@ -128,6 +128,26 @@ fn the_boss_stays_if_the_link_between_two_servers_is_cut() {
 }
 
 #[test]
+fn a_boss_that_is_cut_off_and_drained_gives_way_to_the_other_server() {
+    let (store, mut bed, first) = start();
+    bed.set_isolated(first.index, true);
+    promises(&store, 1);
+    until("it is drained", || {
+        (ctl(&bed, first.index, &["drain", "--force", &first.name]).0 == Some(0)).then_some(())
+    });
+    bed.until("it says what it waits for", |seen| {
+        let notes = &seen[first.index].status()?.notes;
+        notes.iter().any(|note| note.contains("so that the other one can take over")).then_some(())
+    });
+    bed.until("the other server acts", |seen| {
+        harness::acting(seen).filter(|acting| acting.index != first.index)
+    });
+    bed.set_isolated(first.index, false);
+    let next = bed.boss_after(&first);
+    bed.judge(Some(&next));
+}
+
+#[test]
 fn an_observer_learns_from_the_leader_how_the_store_is() {
     let store = StoreServer::start();
     let timing = "profile = \"pair\"".to_owned();

@@ -22,6 +22,11 @@ pub(super) fn grounds(about: &ExplainedNode<'_>) -> Vec<Ground> {
         found.push(ground(About::Quorum, "N9", holds, format!("{tie} has no vote: {trouble}")));
     }
     found.extend(promise(about, tie, store));
+    let left = about.snapshot.gives_way_for;
+    if left > Span::ZERO {
+        let text = format!("it cannot be boss, and leaves {tie} to the other server, {left} left");
+        found.push(ground(About::Leader, "N11", Some(false), text));
+    }
     found
 }
 
@@ -30,7 +35,7 @@ fn promise(about: &ExplainedNode<'_>, tie: &str, store: &StoreStatus) -> Option<
     let (renewed, left) = (Span::from_millis(*renewed_ms), Span::from_millis(*left_ms));
     if *to == about.name() {
         let text = format!(
-            "the other server does not answer, but {tie} has a promise to this one, renewed \
+            "the other server gives no vote, but {tie} has a promise to this one, renewed \
              {renewed} ago"
         );
         return store.in_use.then(|| ground(About::Lease, "N5", Some(true), text));
@@ -124,6 +129,16 @@ mod tests {
         assert_eq!(told(&beta(promise("alpha", 0)), "N2"), None, "it is over");
         let own = StoreStatus { in_use: true, ..promise("beta", 7_000) };
         assert_eq!(told(&beta(own), "N5").expect("told").0, Some(true));
+    }
+
+    #[test]
+    fn a_node_that_gives_way_says_for_how_long() {
+        let mut picture = beta_follows_alpha();
+        picture.status_mut().members[2].store = Some(StoreStatus::default());
+        picture.snapshot.gives_way_for = Span::from_secs(12);
+        let found = explain(&picture, Moment::default(), "beta").expect("a member");
+        let (_, text) = told(&found, "N11").expect("told");
+        assert!(text.contains("leaves gamma to the other server, 12.0 s left"), "{text}");
     }
 
     /// Returns beta's prediction. Beta is the boss, alpha could follow it, and gamma is a store.

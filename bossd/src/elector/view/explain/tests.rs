@@ -128,6 +128,7 @@ pub(crate) fn snapshot() -> Snapshot {
         committed: None,
         lease_left: None,
         promise_left: Span::from_millis(381),
+        gives_way_for: Span::ZERO,
         promise_to: Some(alpha.clone()),
         facts: Facts::default(),
         ineligible: Some(Ineligible::HeldOff(Span::from_secs(34))),

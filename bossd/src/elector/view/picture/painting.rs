@@ -33,6 +33,10 @@ const LOSS_REPORTED: Span = Span::from_millis(700);
 /// The number of bosses in the status.
 const HISTORY: usize = 10;
 
+/// N11.
+const GIVES_WAY: &str =
+    "this server cannot be boss, and waits some seconds so that the other one can take over";
+
 impl Background {
     /// Composes the document.
     pub(super) fn status(&self, now: Moment, snapshot: &Snapshot, links: &[LinkStatus]) -> Status {
@@ -72,6 +76,7 @@ impl Background {
                 .chain(about_number(count(voters)).filter(|_| voters > 2))
                 .chain(self.member_log.new_disks(clock::wall_s(), &members))
                 .chain(follows)
+                .chain((snapshot.gives_way_for > Span::ZERO).then(|| GIVES_WAY.to_owned()))
                 .collect(),
             members,
             candidates: self.candidates.shown(now),

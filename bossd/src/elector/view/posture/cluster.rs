@@ -80,7 +80,9 @@ pub(super) fn boss(status: &Status, found: &mut Reasons) {
         });
         let why = why.or_else(|| {
             let are_ill = successors_of(status, "").map(is_ill).min() == Some(true);
-            are_ill.then(|| ": a check does not succeed on any server that could be it".to_owned())
+            are_ill.then(|| {
+                ": a check does not succeed on any connected server that could be it".to_owned()
+            })
         });
         found.push((Unsafe, format!("no boss{}", why.unwrap_or_default())));
         return;

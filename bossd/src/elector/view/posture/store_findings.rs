@@ -2,7 +2,7 @@
 //! whether it leads only because of it.
 
 use control::model::Level::{Degraded, Safe, Unsafe};
-use control::model::{Level, Status};
+use control::model::{Level, Member, Status};
 use election::Span;
 
 use crate::config::LONGEST_LEASE;
@@ -57,8 +57,14 @@ pub(super) fn in_use(status: &Status, found: &mut Vec<(Level, String)>) {
     let (tie, node) = (&member.name, &status.node);
     found.extend(slow(status));
     if store.in_use && other_server(status).is_none() {
-        let text =
-            format!("{node} leads by its promise in {tie}, because no other server is connected");
+        let is_there =
+            |it: &Member| it.name != *node && it.voter && it.store.is_none() && it.connected;
+        let why = if status.members.iter().any(is_there) {
+            "the other server cannot vote"
+        } else {
+            "no other server is connected"
+        };
+        let text = format!("{node} leads by its promise in {tie}, because {why}");
         found.push((Degraded, text));
     }
 }

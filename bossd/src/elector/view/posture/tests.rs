@@ -193,7 +193,11 @@ fn a_boss_that_is_ill_while_no_other_server_can_take_over_is_unsafe() {
     status.members[1].checks = failing(None);
     expect(&status, Unsafe, "no healthy server can take over; see why that program");
     status.boss = None;
-    expect(&status, Unsafe, "no boss: a check does not succeed on any server that could be it");
+    expect(
+        &status,
+        Unsafe,
+        "no boss: a check does not succeed on any connected server that could be it",
+    );
 
     let mut status = well();
     status.members[0].checks = failing(None);
