@@ -22,6 +22,7 @@ impl Node {
         id: u64,
         command: Command,
     ) -> Result<bool, CommandError> {
+        self.refuse_while_giving_way(now, &command)?;
         match command {
             Command::SetReady(ready) => self.facts.ready = ready,
             Command::SetHealth(health) => self.facts.health = health,

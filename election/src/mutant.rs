@@ -296,8 +296,10 @@ mutants! {
     N10TrustsTheStore,
     /// N11: a leader that cannot be boss goes on renewing its promise in the record.
     N11KeepsTheRecord,
-    /// N11: it gives way although it has won alone.
-    N11GivesWayAgain,
+    /// N11: it gives way at once although it has won alone.
+    N11GivesWayAtOnce,
+    /// N11: one that has won alone never gives way.
+    N11GivesWayOnce,
     /// X7: a demote that has failed is not tried again.
     X7GivesUp,
     /// X7: a new elector reports no effects although some may be active.

@@ -2,6 +2,7 @@
 //! server that it does not hear, and that one cannot win while the promise in the record is renewed.
 
 use crate::boss::Phase;
+use crate::command::{Command, CommandError};
 use crate::eligibility::Ineligible;
 use crate::id::NodeId;
 use crate::leader::Leader;
@@ -10,18 +11,16 @@ use crate::mutant::Mutant;
 use crate::node::{Mode, Node};
 use crate::ready::Reason;
 
+/// A leader that cannot act gives way again after this many Q. Commands need a leader meanwhile.
+const PROMISES_IN_A_TURN: u64 = 6;
+
 impl Node {
     /// Stops leading if the other server may be the better boss, and only the record keeps it out.
     pub(crate) fn give_way_if_due(&mut self, now: Moment) {
         let Mode::Leader(leader) = &self.standing else { return };
         let gives_way = self.is_at_rest(leader)
             && self.hard.state.paused.is_none()
-            && self.is_out_of_service(now)
-            && self.silent_server(leader, now).is_some_and(|other| {
-                // A node that has won alone, and has never acted, was the only one to try.
-                let was_heard = leader.progress.get(other).is_some_and(|it| it.heard.is_some());
-                leader.released || was_heard || self.sabotage.is(Mutant::N11GivesWayAgain)
-            })
+            && self.silent_server(leader, now).is_some_and(|other| self.is_due(leader, other, now))
             && !self.sabotage.is(Mutant::N11KeepsTheRecord);
         if gives_way {
             // N2, N7: the other server sees the last renewal within Q/5, and then waits for Q.
@@ -32,9 +31,37 @@ impl Node {
     }
 
     /// Returns for how much longer this node leaves the election to the other server.
-    pub(crate) fn gives_way_for(&self, now: Moment) -> Span {
+    pub fn gives_way_for(&self, now: Moment) -> Span {
         let left = self.campaign.gives_way_until.left_until_both(now);
-        if left > Span::ZERO && self.is_out_of_service(now) { left } else { Span::ZERO }
+        if left > Span::ZERO && self.cannot_be_boss(now).is_some() { left } else { Span::ZERO }
+    }
+
+    /// Refuses a command that needs a leader while this node gives way. One that lets this node be boss
+    /// again ends the wait, so that it succeeds when it is repeated.
+    pub(crate) fn refuse_while_giving_way(
+        &mut self,
+        now: Moment,
+        command: &Command,
+    ) -> Result<(), CommandError> {
+        if self.gives_way_for(now) == Span::ZERO {
+            return Ok(());
+        }
+        match command {
+            Command::Undrain { node } | Command::Clear { node } if *node == self.me => {
+                self.campaign.gives_way_until = now;
+                Err(CommandError::TryAgain(
+                    "this server has waited for the other one, and leads again soon",
+                ))
+            }
+            Command::SetReady(_)
+            | Command::SetHealth(_)
+            | Command::Leave
+            | Command::Confirm { .. }
+            | Command::FoundAnew { .. } => Ok(()),
+            _ => Err(CommandError::TryAgain(
+                "this server waits some seconds for the other one to take over",
+            )),
+        }
     }
 
     /// Returns whether no effect is active, and the record has all that the next leader needs.
@@ -47,9 +74,18 @@ impl Node {
             && self.is_committed()
     }
 
-    fn is_out_of_service(&self, now: Moment) -> bool {
-        self.ineligible(&self.me, now).is_some()
-            || self.unhealthy(&self.me, now) == Some(Ineligible::Ill)
+    /// Returns whether `other` should have its chance now.
+    fn is_due(&self, leader: &Leader, other: &NodeId, now: Moment) -> bool {
+        let is_out_of_service = self.ineligible(&self.me, now).is_some()
+            || self.unhealthy(&self.me, now) == Some(Ineligible::Ill);
+        let was_heard = leader.progress.get(other).is_some_and(|it| it.heard.is_some());
+        // If it has won alone, the other server has just had its chance.
+        let is_first = leader.released || was_heard || self.sabotage.is(Mutant::N11GivesWayAtOnce);
+        let turn = self.hard.state.timing.record_promise().times(PROMISES_IN_A_TURN);
+        let is_again = leader.elected_at.plus(turn).over_when_both(now)
+            && self.cannot_be_boss(now).is_some()
+            && !self.sabotage.is(Mutant::N11GivesWayOnce);
+        (is_out_of_service && is_first) || is_again
     }
 
     /// Returns the other server of a pair if it could be boss, and has not answered for L.

@@ -30,7 +30,7 @@ const FOR_EVERY_RULE: u64 = 600;
 /// `no_ping_pong`, `demote_again`, `role_*` and `store_*` notice them. A boss that hands over before its
 /// first result breaks no property; `boss_without_result` notices that. N11 matters while a link stays cut,
 /// which none does in the quiet phase.
-const OUTSIDE: [Broken; 27] = [
+const OUTSIDE: [Broken; 28] = [
     Broken::Core(Mutant::V7BelievesForEver),
     Broken::Core(Mutant::R1IgnoresUnpromised),
     Broken::Core(Mutant::M1ChangesUncommitted),
@@ -48,7 +48,8 @@ const OUTSIDE: [Broken; 27] = [
     Broken::Core(Mutant::M8FoundsAnother),
     Broken::Core(Mutant::H3LeavesWithoutResult),
     Broken::Core(Mutant::N11KeepsTheRecord),
-    Broken::Core(Mutant::N11GivesWayAgain),
+    Broken::Core(Mutant::N11GivesWayAtOnce),
+    Broken::Core(Mutant::N11GivesWayOnce),
     Broken::Core(Mutant::H6ForgetsChanges),
     Broken::Core(Mutant::G3DecidesAtOnce),
     Broken::Core(Mutant::G4CountsFromReceipt),

@@ -1,7 +1,7 @@
 //! The log lines about drains and pauses, which every node writes. The leader also ends those whose
 //! time is over.
 
-use election::{ClusterState, Command, Standing};
+use election::{ClusterState, Command, Span, Standing};
 use tracing::info;
 
 use crate::clock::{self, utc};
@@ -11,7 +11,10 @@ impl Driver {
     /// Ends what is over by the leader's wall clock. This waits while another command is in
     /// progress, because that command may extend a drain. The next check follows soon.
     pub(crate) fn end_expired(&mut self, state: &ClusterState) {
-        if self.node.standing() != Standing::Leader || self.forwards.is_waiting_for_core() {
+        // N11: the end of its own drain ends the wait of a server that gives way.
+        let gives_way = |driver: &Self| driver.node.gives_way_for(clock::now()) > Span::ZERO;
+        let leads = self.node.standing() == Standing::Leader;
+        if !(leads || gives_way(self)) || self.forwards.is_waiting_for_core() {
             return;
         }
         let Some(command) = over(state, clock::wall_s()) else { return };
@@ -21,6 +24,8 @@ impl Driver {
         };
         if self.forwards.command(command, &mut self.node) {
             info!("{line}");
+        } else if !leads && !gives_way(self) {
+            info!("{line}, so this server waits for the other one no longer");
         }
     }
 }

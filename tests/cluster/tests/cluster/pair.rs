@@ -1,4 +1,4 @@
-//! Two servers whose third vote is a record in a store (election/PROTOCOL.md 6, N1 to N10). The link
+//! Two servers whose third vote is a record in a store (election/PROTOCOL.md 6, N1 to N11). The link
 //! between them can be cut while both reach the store.
 
 use std::fs::{self, Permissions};
@@ -143,6 +143,20 @@ fn a_boss_that_is_cut_off_and_drained_gives_way_to_the_other_server() {
         harness::acting(seen).filter(|acting| acting.index != first.index)
     });
     bed.set_isolated(first.index, false);
+    let next = bed.boss_after(&first);
+    bed.judge(Some(&next));
+}
+
+#[test]
+fn a_server_that_is_alone_does_not_give_way_beyond_the_end_of_its_drain() {
+    let (store, mut bed, first) = start();
+    bed.host_dies(1 - first.index);
+    promises(&store, 1);
+    until("it is drained", || {
+        let words = ["drain", "--force", "--for", "8s", &first.name];
+        (ctl(&bed, first.index, &words).0 == Some(0)).then_some(())
+    });
+    bed.logged(first.index, "so this server waits for the other one no longer");
     let next = bed.boss_after(&first);
     bed.judge(Some(&next));
 }

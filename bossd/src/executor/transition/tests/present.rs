@@ -11,7 +11,7 @@ const TELLS: &str = "echo \"$1 [$BOSS_CURRENT]\" >>@/log; \
 impl Queue {
     fn follow_in(&mut self, boss: &str, epoch: u64) {
         let (current, epoch) = (Some(boss.to_owned()), Some(epoch));
-        self.transitions.follow(HookFacts { current, epoch, ..self.transitions.facts.clone() });
+        self.transitions.follow(HookFacts { epoch, current, ..self.transitions.facts.clone() });
     }
 }
 
