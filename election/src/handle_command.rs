@@ -22,7 +22,7 @@ impl Node {
         id: u64,
         command: Command,
     ) -> Result<bool, CommandError> {
-        self.refuse_while_giving_way(now, &command)?;
+        self.require_no_wait(now, &command).inspect_err(|_| self.end_wait_for(&command))?;
         match command {
             Command::SetReady(ready) => self.facts.ready = ready,
             Command::SetHealth(health) => self.facts.health = health,

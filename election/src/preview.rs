@@ -45,7 +45,7 @@ impl Node {
         };
         let paused = self.hard.state.paused.is_some();
         Preview {
-            refused: allowed.err(),
+            refused: self.require_no_wait(now, command).and(allowed).err(),
             boss: self.snapshot(now).boss,
             lets_go,
             successor: chosen.filter(|_| lets_go && !paused),

@@ -36,32 +36,40 @@ impl Node {
         if left > Span::ZERO && self.cannot_be_boss(now).is_some() { left } else { Span::ZERO }
     }
 
-    /// Refuses a command that needs a leader while this node gives way. One that lets this node be boss
-    /// again ends the wait, so that it succeeds when it is repeated.
-    pub(crate) fn refuse_while_giving_way(
-        &mut self,
+    /// Refuses a command that needs a leader while this node gives way.
+    pub(crate) fn require_no_wait(
+        &self,
         now: Moment,
         command: &Command,
     ) -> Result<(), CommandError> {
-        if self.gives_way_for(now) == Span::ZERO {
+        let needs_no_leader = matches!(
+            command,
+            Command::SetReady(_)
+                | Command::SetHealth(_)
+                | Command::Leave
+                | Command::Confirm { .. }
+                | Command::FoundAnew { .. }
+        );
+        if needs_no_leader || self.gives_way_for(now) == Span::ZERO {
             return Ok(());
         }
-        match command {
-            Command::Undrain { node } | Command::Clear { node } if *node == self.me => {
-                self.campaign.gives_way_until = now;
-                Err(CommandError::TryAgain(
-                    "this server has waited for the other one, and leads again soon",
-                ))
-            }
-            Command::SetReady(_)
-            | Command::SetHealth(_)
-            | Command::Leave
-            | Command::Confirm { .. }
-            | Command::FoundAnew { .. } => Ok(()),
-            _ => Err(CommandError::TryAgain(
-                "this server waits some seconds for the other one to take over",
-            )),
+        Err(CommandError::TryAgain(if self.lets_me_return(command) {
+            "this server has waited for the other one, and leads again soon"
+        } else {
+            "this server waits some seconds for the other one to take over"
+        }))
+    }
+
+    /// Ends the wait for a command that lets this node be boss again, so that it succeeds when it is
+    /// repeated.
+    pub(crate) fn end_wait_for(&mut self, command: &Command) {
+        if self.lets_me_return(command) {
+            self.campaign.gives_way_until = Moment::default();
         }
+    }
+
+    fn lets_me_return(&self, command: &Command) -> bool {
+        matches!(command, Command::Undrain { node } | Command::Clear { node } if *node == self.me)
     }
 
     /// Returns whether no effect is active, and the record has all that the next leader needs.
