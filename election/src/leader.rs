@@ -96,6 +96,8 @@ impl Node {
         self.promise = Promise { until: now, to: Some((self.me.clone(), self.incarnation)), term };
         self.leader = Some(self.me.clone());
         self.phase = Phase::Waiting;
+        // N11: a leader waits for nobody.
+        self.campaign.gives_way_until = Moment::default();
         let what = if cause == Cause::Handover { " by handover" } else { "" };
         self.note(Note::BecameLeader { term, votes: votes.clone(), ground: what });
         self.standing = Mode::Leader(Box::new(Leader {
