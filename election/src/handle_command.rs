@@ -22,7 +22,7 @@ impl Node {
         id: u64,
         command: Command,
     ) -> Result<bool, CommandError> {
-        self.require_no_wait(now, &command).inspect_err(|_| self.end_wait_for(&command))?;
+        self.require_no_wait(now, &command).inspect_err(|_| self.end_wait_for(now, &command))?;
         match command {
             Command::SetReady(ready) => self.facts.ready = ready,
             Command::SetHealth(health) => self.facts.health = health,

@@ -111,6 +111,7 @@ impl Node {
             self.campaign.no_lease_until = now.plus(doubled);
         }
         self.note_cut_off(now);
+        self.give_way_after_lease(now);
         self.leave_leadership(reason);
         true
     }

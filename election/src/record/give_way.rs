@@ -18,16 +18,33 @@ impl Node {
     /// Stops leading if the other server may be the better boss, and only the record keeps it out.
     pub(crate) fn give_way_if_due(&mut self, now: Moment) {
         let Mode::Leader(leader) = &self.standing else { return };
-        let gives_way = self.is_at_rest(leader)
-            && self.hard.state.paused.is_none()
-            && self.silent_server(leader, now).is_some_and(|other| self.is_due(leader, other, now))
-            && !self.sabotage.is(Mutant::N11KeepsTheRecord);
-        if gives_way {
-            // N2, N7: the other server sees the last renewal within Q/5, and then waits for Q.
-            let enough = self.hard.state.timing.record_promise().times(3).part(2);
-            self.campaign.gives_way_until = now.plus(enough);
+        if self.is_at_rest(leader) && self.is_in_the_way(leader, now) {
+            self.begin_wait(now);
             self.release_leadership(Reason::GivesWay);
         }
+    }
+
+    /// Begins the wait for a leader that has demoted and now loses its lease. Its promise may be in the
+    /// record, so it would win the next election before the other server.
+    pub(crate) fn give_way_after_lease(&mut self, now: Moment) {
+        let Mode::Leader(leader) = &self.standing else { return };
+        if leader.released && self.server_with_turn(leader, now).is_some() {
+            self.begin_wait(now);
+        }
+    }
+
+    /// Returns whether it is the turn of the other server, and that one has not answered for L.
+    pub(crate) fn is_in_the_way(&self, leader: &Leader, now: Moment) -> bool {
+        self.server_with_turn(leader, now).is_some_and(|other| {
+            let heard = leader.progress.get(other).and_then(|it| it.heard);
+            heard.unwrap_or(leader.elected_at).elapsed(now) >= self.hard.state.timing.lease
+        })
+    }
+
+    fn begin_wait(&mut self, now: Moment) {
+        // N2, N7: the other server sees the last renewal within Q/5, and then waits for Q.
+        let enough = self.hard.state.timing.record_promise().times(3).part(2);
+        self.campaign.gives_way_until = now.plus(enough);
     }
 
     /// Returns for how much longer this node leaves the election to the other server.
@@ -53,7 +70,7 @@ impl Node {
         if needs_no_leader || self.gives_way_for(now) == Span::ZERO {
             return Ok(());
         }
-        Err(CommandError::TryAgain(if self.lets_me_return(command) {
+        Err(CommandError::TryAgain(if self.lets_me_return(now, command) {
             "this server has waited for the other one, and leads again soon"
         } else {
             "this server waits some seconds for the other one to take over"
@@ -62,14 +79,20 @@ impl Node {
 
     /// Ends the wait for a command that lets this node be boss again, so that it succeeds when it is
     /// repeated.
-    pub(crate) fn end_wait_for(&mut self, command: &Command) {
-        if self.lets_me_return(command) {
+    pub(crate) fn end_wait_for(&mut self, now: Moment, command: &Command) {
+        if self.lets_me_return(now, command) {
             self.campaign.gives_way_until = Moment::default();
         }
     }
 
-    fn lets_me_return(&self, command: &Command) -> bool {
-        matches!(command, Command::Undrain { node } | Command::Clear { node } if *node == self.me)
+    fn lets_me_return(&self, now: Moment, command: &Command) -> bool {
+        match command {
+            Command::Undrain { node } => {
+                *node == self.me && self.ineligible(node, now) == Some(Ineligible::Drained)
+            }
+            Command::Clear { node } => *node == self.me && self.held_off(node, now).is_some(),
+            _ => false,
+        }
     }
 
     /// Returns whether no effect is active, and the record has all that the next leader needs.
@@ -93,20 +116,19 @@ impl Node {
         let is_again = leader.elected_at.plus(turn).over_when_both(now)
             && self.cannot_be_boss(now).is_some()
             && !self.sabotage.is(Mutant::N11GivesWayOnce);
-        (is_out_of_service && is_first) || is_again
+        // One that has stopped in order is probably off, but may be back behind a link that is cut.
+        (is_out_of_service && is_first && !self.stopped.contains(other)) || is_again
     }
 
-    /// Returns the other server of a pair if it could be boss, and has not answered for L.
-    fn silent_server(&self, leader: &Leader, now: Moment) -> Option<&NodeId> {
+    /// Returns the other server of a pair if it could be boss, and should have its chance now.
+    fn server_with_turn(&self, leader: &Leader, now: Moment) -> Option<&NodeId> {
         let state = &self.hard.state;
         state.members.store().filter(|(_, record)| record.kind.votes())?;
-        let could_be_boss = |name: &&NodeId| {
-            **name != self.me
-                && self.ineligible(name, now).is_none()
-                && !self.stopped.contains(*name)
-        };
-        let other = state.members.voting().find(could_be_boss)?;
-        let heard = leader.progress.get(other).and_then(|it| it.heard);
-        (heard.unwrap_or(leader.elected_at).elapsed(now) >= state.timing.lease).then_some(other)
+        if state.paused.is_some() || self.sabotage.is(Mutant::N11KeepsTheRecord) {
+            return None;
+        }
+        let could_be_boss =
+            |name: &&NodeId| **name != self.me && self.ineligible(name, now).is_none();
+        state.members.voting().find(could_be_boss).filter(|other| self.is_due(leader, other, now))
     }
 }
