@@ -47,7 +47,7 @@ use peer_frames::{BETWEEN_IGNORED, IGNORED_LINES};
 
 use crate::clock::{self, AlarmTimer};
 use crate::ipc::marker::OpenMarker;
-use crate::ipc::{self, ToElector, ToExecutor};
+use crate::ipc::{self, Part, ToElector, ToExecutor};
 use crate::memory::WholeProgram;
 use crate::{journal, sysexits};
 
@@ -386,6 +386,14 @@ impl Driver {
                 self.has_written |= written.durable;
                 debug!("write {} took {took}", written.generation);
                 self.node.handle_written(clock::now(), written);
+            }
+            StorageEvent::Shortage(why) => {
+                if let Some(why) = &why {
+                    warn!(message_id = journal::DISK_SHORTAGE, "{why}");
+                } else {
+                    info!("the disk of the state directory is no longer full or read-only");
+                }
+                self.background.set_trouble(Part::Disk, why);
             }
             StorageEvent::Replaced(why) => {
                 error!(

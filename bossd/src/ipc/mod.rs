@@ -141,6 +141,8 @@ pub enum Part {
     Observers,
     /// The files for a record in a store.
     Store,
+    /// The disk of the state directory, which is likely to refuse the next write.
+    Disk,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]

@@ -128,6 +128,8 @@ kinds! {
     FOUNDED_ANEW = "bdc0270b0faa426da683006dcabd29cb";
     /// A member has an impossible term.
     CORRUPT_TERM = "b54828c0173845968ae3e84c6b6e55cc";
+    /// The disk of the state directory is full or read-only, and no write has failed yet.
+    DISK_SHORTAGE = "e4e2de85837a4565bb48df03711ee7f3";
     /// The state directory cannot be written.
     DISK_REFUSED = "98e8ee34fc844dfbae0279be83c15c50";
     /// The state directory can be written again.

@@ -10,6 +10,7 @@ mod place;
 mod replaced;
 mod safeguards;
 mod settings_file;
+mod shortage;
 mod storage;
 
 use std::fs::{self, File, OpenOptions};

@@ -402,7 +402,7 @@ async fn a_member_that_stops_in_order_has_left_and_the_leader_tells_what_this_no
         text: "alpha left".to_owned(),
     };
     let (absent, changes) = (vec![absence], vec![change]);
-    let report = PresenceReport { absent, changes, troubles: Vec::new() };
+    let report = PresenceReport { absent, changes, ..PresenceReport::default() };
     driver.background.learn_presence(NodeId::new("gamma"), report);
     driver.pictured = None;
     let (alpha, seen_ms) = presence(&mut driver, "alpha");

@@ -168,7 +168,7 @@ impl Driver {
         let frame = |known: Option<ChangeId>| {
             let changes = log.after(clock::wall_s(), known);
             let (absent, troubles) = (absent.clone(), troubles.clone());
-            let report = PresenceReport { absent, changes, troubles };
+            let report = PresenceReport { absent, changes, troubles, verdict: None };
             Frame::new(kind::PRESENCE, report.to_body())
         };
         let (whole, news) = (frame(None), frame(told.and_then(|told| told.latest)));

@@ -83,8 +83,8 @@ pub struct Editor {
     heard: Vec<(u64, u64)>,
 }
 
-/// The members that are absent, and whether they left in order; and the problems.
-type AbsencesAndAlarms = (Vec<(String, bool)>, Vec<(String, HealthAlarm)>);
+/// The members that are absent, and whether they left in order; the problems; and the verdict.
+type AbsencesAndAlarms = (Vec<(String, bool)>, Vec<(String, HealthAlarm)>, Option<Level>);
 
 impl Default for Editor {
     fn default() -> Self {
@@ -233,7 +233,10 @@ fn presence(status: &Status) -> (AbsencesAndAlarms, PresenceReport) {
     });
     let troubles: Vec<_> = alarms.collect();
     let names = absent.iter().map(|absence| (absence.name.clone(), absence.left)).collect();
+    // Its reasons have times in them, and would be news every second.
+    let verdict = Some(status.posture.level).filter(|level| *level != Level::Safe);
     // The history of the members is only known to them.
-    let report = PresenceReport { absent, changes: Vec::new(), troubles: troubles.clone() };
-    ((names, troubles), report)
+    let report =
+        PresenceReport { absent, changes: Vec::new(), troubles: troubles.clone(), verdict };
+    ((names, troubles, verdict), report)
 }

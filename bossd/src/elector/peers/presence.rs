@@ -2,6 +2,7 @@
 //! [`kind::PRESENCE`](super::wire::kind::PRESENCE). It is sent at each connection and after each
 //! change.
 
+use control::model::Level;
 use election::{Extensions, MOST_MEMBERS};
 use serde::{Deserialize, Serialize};
 
@@ -19,6 +20,10 @@ pub struct PresenceReport {
     /// each other, so the leader tells them. An extension: [`TROUBLES`].
     #[serde(skip)]
     pub troubles: Vec<(String, HealthAlarm)>,
+    /// How the sender judges the cluster, unless it is SAFE. Only attached observers get it, because
+    /// they do not know all that it rests on. An extension: [`IS_UNSAFE`].
+    #[serde(skip)]
+    pub verdict: Option<Level>,
 }
 
 /// A member that is not connected.
@@ -52,6 +57,8 @@ impl PresenceReport {
         if !self.troubles.is_empty() {
             extensions.insert(TROUBLES, to_bytes(&self.troubles));
         }
+        let is_unsafe = self.verdict.map(|level| level == Level::Unsafe);
+        extensions.extend(is_unsafe.map(|is_unsafe| (IS_UNSAFE, to_bytes(&is_unsafe))));
         encode(self, &extensions)
     }
 
@@ -61,7 +68,10 @@ impl PresenceReport {
         if let Some(bytes) = extensions.get(&TROUBLES) {
             report.troubles = from_bytes(bytes)?;
         }
-        let Self { absent, changes, troubles } = &report;
+        if let Some(bytes) = extensions.get(&IS_UNSAFE) {
+            report.verdict = Some(if from_bytes(bytes)? { Level::Unsafe } else { Level::Degraded });
+        }
+        let Self { absent, changes, troubles, verdict: _ } = &report;
         if troubles.len() > MOST_TROUBLES {
             return Err(SchemaError::value("the number of alarms", troubles.len()));
         }
@@ -90,6 +100,8 @@ pub const MOST_CHANGES: usize = 64;
 const LONGEST_TEXT: usize = 1024;
 /// The number of the extension with [`PresenceReport::troubles`].
 const TROUBLES: u16 = 1;
+/// The number of the extension with [`PresenceReport::verdict`].
+const IS_UNSAFE: u16 = 2;
 /// With so many, the longest report still fits into a frame.
 pub const MOST_TROUBLES: usize = 16;
 /// In bytes, as in a report of health.
@@ -109,7 +121,7 @@ mod tests {
             text: text.to_owned(),
         };
         let (absent, changes) = (vec![absence; absent], vec![change; changes]);
-        PresenceReport { absent, changes, troubles: Vec::new() }
+        PresenceReport { absent, changes, ..PresenceReport::default() }
     }
 
     #[test]

@@ -166,6 +166,8 @@ pub struct Background {
     presences: CopyOnWrite<Presences>,
     /// The problems of the members without a vote, as the leader tells them.
     told_troubles: Vec<(String, HealthAlarm)>,
+    /// The member whose view an attached observer shows, and its verdict unless that is SAFE.
+    told_verdict: Option<(NodeId, model::Level)>,
     pub(in crate::elector) member_log: CopyOnWrite<MemberLog>,
     /// How this node looks for other servers.
     pub(in crate::elector) discovery: Vec<model::Discovery>,
@@ -213,6 +215,7 @@ impl Background {
             candidates: Candidates::default(),
             presences: CopyOnWrite::default(),
             told_troubles: Vec::new(),
+            told_verdict: None,
             member_log: CopyOnWrite::default(),
             discovery: Vec::new(),
             checks: start.health.checks.clone().into(),

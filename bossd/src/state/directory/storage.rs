@@ -8,6 +8,7 @@ use std::time::Duration;
 use election::{Span, Write, Written};
 use tokio::sync::oneshot;
 
+use super::shortage::Shortage;
 use super::{HistoryFile, STATE, StateDir, StatePlace};
 use crate::clock;
 
@@ -26,6 +27,8 @@ pub enum StorageEvent {
     Broken(String),
     /// Another directory is mounted or was put at this path. The next elector uses it.
     Replaced(String),
+    /// Why the disk is likely to refuse the next write, or `None` if that is over.
+    Shortage(Option<String>),
 }
 
 /// The handle of the storage thread. A slow disk does not block the election loop and so does not
@@ -54,6 +57,7 @@ impl Storage {
         let (orders, received) = mpsc::channel();
         let (place, history) = (dir.place.clone(), dir.history_file());
         std::thread::Builder::new().name("storage".into()).spawn(move || {
+            let mut shortage = None;
             loop {
                 // Nothing waits for this, except the next write.
                 dir.write_settings();
@@ -63,16 +67,10 @@ impl Storage {
                         dir.write_history();
                         continue;
                     }
-                    // Checks regularly, so that a disk that is mounted late is noticed before a
-                    // vote depends on it.
-                    Err(RecvTimeoutError::Timeout) => {
-                        let Some(why) = dir.place.replaced() else {
-                            // Only at rest, so that it does not delay a failover.
-                            dir.write_history();
-                            continue;
-                        };
-                        StorageEvent::Replaced(why)
-                    }
+                    Err(RecvTimeoutError::Timeout) => match dir.check_at_rest(&mut shortage) {
+                        Some(event) => event,
+                        None => continue,
+                    },
                     Err(RecvTimeoutError::Disconnected) => return,
                 };
                 if events.send(event).is_err() {
@@ -104,10 +102,23 @@ impl Storage {
 
 /// How long the end of the elector waits for the history.
 const LAST_WRITE: Duration = Duration::from_millis(100);
-/// How often an idle storage thread checks whether its path still leads to the same directory.
+/// How often an idle storage thread checks its directory.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 
 impl StateDir {
+    /// Notices a disk that is mounted late, full or read-only before a vote depends on it. `known` is the
+    /// shortage that was last reported.
+    fn check_at_rest(&mut self, known: &mut Option<Shortage>) -> Option<StorageEvent> {
+        if let Some(why) = self.place.replaced() {
+            return Some(StorageEvent::Replaced(why));
+        }
+        // Only at rest, so that it does not delay a failover.
+        self.write_history();
+        let found = Shortage::of(&self.path);
+        let is_new = std::mem::replace(known, found) != found;
+        is_new.then(|| StorageEvent::Shortage(found.map(|it| it.describe(&self.path))))
+    }
+
     fn carry_out(&mut self, Write { generation, hard }: Write) -> StorageEvent {
         let begun = clock::now();
         let (durable, refused) = match self.write(hard) {

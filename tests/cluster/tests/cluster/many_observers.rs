@@ -290,6 +290,31 @@ fn an_authority_is_replaced_by_hand_while_observers_are_attached() {
 }
 
 #[test]
+fn an_observer_is_not_safe_while_a_check_fails_on_a_member() {
+    let names = ["alpha", "beta", "gamma", "web-1"];
+    let mut bed = Bed::prepare_at(&quick(&names), &observers::places(4));
+    attach(&bed);
+    let flag = bed.dir().join("healthy");
+    fs::write(&flag, "").expect("written");
+    let text = fs::read_to_string(bed.node(2).config()).expect("a file");
+    let check = format!("\n[[check]]\nname = \"web\"\nrun = [\"/bin/cat\", {flag:?}]\n");
+    fs::write(bed.node(2).config(), text + &check).expect("written");
+    bed.start_all().expect("started");
+    let is_safe = |status: &Status| status.posture.level == Level::Safe;
+    says(&mut bed, 3, "the observer is safe", is_safe);
+    fs::remove_file(&flag).expect("removed");
+    says(&mut bed, 2, "the check fails", |status| {
+        status.posture.reasons.iter().any(|it| it.contains("check web fails"))
+    });
+    says(&mut bed, 3, "the observer has the verdict of a member", |status| {
+        let reasons = &status.posture.reasons;
+        status.posture.level == Level::Degraded && reasons[0].contains("knows of a problem")
+    });
+    fs::write(&flag, "").expect("written");
+    says(&mut bed, 3, "the observer is safe again", is_safe);
+}
+
+#[test]
 fn the_members_show_a_check_that_fails_on_an_observer() {
     let mut bed = Bed::prepare_at(&quick(&["alpha", "web-1"]), &observers::places(2));
     attach(&bed);

@@ -1,11 +1,33 @@
 //! A full disk when a vote has to be written.
 
+use control::model::Status;
 use network::{Options, Site};
 
 use crate::{others, with};
 
 fn site() -> Option<Site> {
     with(3, Options { small_disks: true, ..Options::default() })
+}
+
+#[test]
+fn all_members_warn_of_a_full_disk_before_a_write_fails() {
+    let Some(mut site) = site() else { return };
+    let boss = site.boss();
+    let follower = others(&site, &[boss.index])[0];
+    let all_warn = |site: &mut Site, wanted: bool| {
+        site.until("all to agree about the disk", |seen| {
+            let warns = |status: &Status| {
+                status.posture.reasons.iter().any(|reason| reason.contains("is full, and bossd"))
+            };
+            seen.iter().all(|it| it.status().map(warns) == Some(wanted)).then_some(())
+        });
+    };
+    all_warn(&mut site, false);
+    site.set_full(follower, true);
+    all_warn(&mut site, true);
+    site.set_full(follower, false);
+    all_warn(&mut site, false);
+    site.judge(Some(&boss));
 }
 
 #[test]

@@ -12,6 +12,7 @@ use crate::elector::observers::Observers;
 use crate::elector::observers::attached::{ObserverList, sum};
 use crate::elector::observers::follow::DETACHED;
 use crate::elector::peers::wire::Said;
+use crate::elector::view::posture::detached;
 
 /// The messages that observers can still get. Each picture passes on the latest ones.
 const SAID: usize = 16;
@@ -55,6 +56,16 @@ impl Background {
             }
             Observers::None | Observers::Accepts(_) => (None, None),
         }
+    }
+
+    /// Returns an alarm if the member of this observer judges the cluster worse than `status` does. The
+    /// member also knows the health checks, the disks and the store.
+    pub(super) fn worse_verdict(&self, status: &model::Status) -> Option<model::Alarm> {
+        let (member, level) = self.told_verdict.as_ref()?;
+        (*level > status.posture.level && detached(status).is_none()).then(|| model::Alarm {
+            level: *level,
+            text: format!("{member} knows of a problem: `bossctl status` there names it"),
+        })
     }
 
     /// Returns the latest messages of operators, newest first.

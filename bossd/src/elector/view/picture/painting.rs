@@ -113,6 +113,10 @@ impl Background {
             status.alarms.extend(others.map(|(_, alarm)| alarm.shown()));
         }
         status.posture = posture::judge(&status);
+        if let Some(alarm) = self.worse_verdict(&status) {
+            status.alarms.push(alarm);
+            status.posture = posture::judge(&status);
+        }
         status
     }
 
@@ -229,6 +233,8 @@ impl Background {
         let troubles = self.troubles.iter().filter(|(part, _)| match part {
             Part::SettingsCopy => is_old(),
             Part::Store => store_status::is_read_by(&snapshot.me, &snapshot.state),
+            // A write that was refused is reported as such.
+            Part::Disk => snapshot.facts.disk_ok,
             _ => true,
         });
         let troubles = troubles.map(|(_, text)| (Degraded, Some(text.clone())));

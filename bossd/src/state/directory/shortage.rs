@@ -1,0 +1,98 @@
+//! Foresees that the disk will refuse the next write. A node at rest writes nothing, so otherwise
+//! only the next failover would show it. The result is a warning and no fact for the election: a
+//! file system may have a reserve, or a quota that it does not report.
+
+use std::fs;
+use std::path::Path;
+
+use nix::sys::statvfs::{FsFlags, statvfs};
+
+use super::STATE;
+
+/// Why the file system of the state directory is likely to refuse a write.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Shortage {
+    ReadOnly,
+    Space,
+    Inodes,
+}
+
+/// What a file system reports about itself.
+#[derive(Debug, Clone, Copy)]
+struct Usage {
+    is_read_only: bool,
+    bytes: Supply,
+    inodes: Supply,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Supply {
+    /// Zero if the file system does not count them, as Btrfs does with inodes.
+    total: u64,
+    available: u64,
+}
+
+impl Shortage {
+    /// Asks the file system of `directory`. Returns `None` also if it does not answer.
+    pub(super) fn of(directory: &Path) -> Option<Self> {
+        let found = statvfs(directory).ok()?;
+        let bytes = |blocks| wide(blocks).saturating_mul(wide(found.fragment_size()));
+        let usage = Usage {
+            is_read_only: found.flags().contains(FsFlags::ST_RDONLY),
+            bytes: Supply {
+                total: bytes(found.blocks()),
+                available: bytes(found.blocks_available()),
+            },
+            inodes: Supply { total: wide(found.files()), available: wide(found.files_available()) },
+        };
+        usage.shortage(fs::metadata(directory.join(STATE)).ok()?.len())
+    }
+
+    /// Returns the problem and its remedy.
+    pub(super) fn describe(self, directory: &Path) -> String {
+        let (state, remedy) = match self {
+            Self::ReadOnly => ("is read-only", "look at `dmesg`, and mount it for writing"),
+            Self::Space => ("is full", "free some space"),
+            Self::Inodes => ("has no free inode", "remove some files"),
+        };
+        format!(
+            "the disk of {} {state}, and bossd has to write there when the boss changes: {remedy}",
+            directory.display()
+        )
+    }
+}
+
+impl Usage {
+    /// A write creates a new file of about `size` bytes before it removes the old one.
+    fn shortage(self, size: u64) -> Option<Shortage> {
+        let lacks = |supply: Supply, needed| supply.total > 0 && supply.available < needed;
+        if self.is_read_only {
+            Some(Shortage::ReadOnly)
+        } else if lacks(self.bytes, size) {
+            Some(Shortage::Space)
+        } else {
+            lacks(self.inodes, 1).then_some(Shortage::Inodes)
+        }
+    }
+}
+
+/// The width of these numbers depends on the platform.
+fn wide(number: impl Into<u64>) -> u64 {
+    number.into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_write_needs_room_for_one_more_state_and_what_is_not_counted_is_not_missing() {
+        let supply = |total, available| Supply { total, available };
+        let fine = Usage { is_read_only: false, bytes: supply(9000, 500), inodes: supply(9, 1) };
+        assert_eq!(fine.shortage(500), None);
+        assert_eq!(fine.shortage(501), Some(Shortage::Space));
+        assert_eq!(Usage { inodes: supply(9, 0), ..fine }.shortage(500), Some(Shortage::Inodes));
+        assert_eq!(Usage { is_read_only: true, ..fine }.shortage(501), Some(Shortage::ReadOnly));
+        assert_eq!(Usage { bytes: supply(0, 0), inodes: supply(0, 0), ..fine }.shortage(500), None);
+    }
+}
