@@ -23,7 +23,7 @@ use crate::elector::view::store_status::lease_for;
 use crate::executor::store_files;
 use crate::names::{Found, Question};
 use crate::state::own_address::with_own_address;
-use crate::state::record::other_data;
+use crate::state::record::{named_cluster, other_cluster, other_data};
 use crate::state::settings_copy::{self, SettingsCopy};
 use crate::sysexits;
 
@@ -35,9 +35,9 @@ pub fn run(path: &Path, how: &StoreChecking) -> u8 {
         Err(why) => return refuse(&why, sysexits::CONFIG),
     };
     match subject.try_out() {
-        Ok(figures) => {
+        Ok(findings) => {
             // A write error means that a pager was closed.
-            let _ = io::stdout().write_all(subject.report(&figures).as_bytes());
+            let _ = io::stdout().write_all(subject.report(&findings).as_bytes());
             sysexits::OK
         }
         Err(why) => refuse(&why, sysexits::UNFIT),
@@ -61,16 +61,22 @@ struct CheckedStore {
     /// What that program gets, as from the daemon.
     environment: [(&'static str, String); 2],
     timing: Timing,
+    /// The cluster whose record may be there. `None` if no configuration was read.
+    cluster: Option<String>,
+}
+
+/// What the check has found.
+struct Findings {
+    /// The cluster whose record is there.
+    used_by: Option<String>,
+    figures: Figures,
 }
 
 impl CheckedStore {
     fn find(path: &Path, how: &StoreChecking) -> Result<Self, String> {
         let is_early = how.address.is_some() && !path.exists();
-        let config = if how.credentials.is_some() || how.ca.is_some() || is_early {
-            without_cluster(how)?
-        } else {
-            of_this_server(path)?
-        };
+        let has_cluster = how.credentials.is_none() && how.ca.is_none() && !is_early;
+        let config = if has_cluster { of_this_server(path)? } else { without_cluster(how)? };
         let address = how.address.as_deref().or_else(|| config::store_of(&config));
         let address = address.map(str::to_owned).or_else(|| store_of_cluster(&config));
         let address = address.as_deref().ok_or_else(|| {
@@ -96,11 +102,12 @@ impl CheckedStore {
                 ("BOSS_NODE", config.node.name.to_string()),
             ],
             timing: config.cluster.state.timing,
+            cluster: has_cluster.then(|| config.cluster.name.clone()),
         })
     }
 
     /// Returns how long the store takes, or why it cannot have a vote.
-    fn try_out(&self) -> Result<Figures, String> {
+    fn try_out(&self) -> Result<Findings, String> {
         // bossd itself checks the same store, also while this check runs.
         let host = config::host_name().unwrap_or_default();
         let beside = self.place.beside(&format!(".check-{host}-by-hand"));
@@ -108,7 +115,8 @@ impl CheckedStore {
         let runtime = runtime.map_err(|error| error.to_string())?;
         if let (Some(record), Some(beside)) = (self.place.program(), beside.program()) {
             let store = |argv| DirectProgramStore::new(argv, self.user.as_ref(), &self.environment);
-            return LocalSet::new().block_on(&runtime, check_both(store(record)?, store(beside)?));
+            let both = self.check_both(store(record)?, store(beside)?);
+            return LocalSet::new().block_on(&runtime, both);
         }
         let addresses = addresses(self.place.host())?;
         let store = |place| {
@@ -116,16 +124,45 @@ impl CheckedStore {
             client.set_addresses(addresses.clone());
             Ok::<_, String>(client)
         };
-        LocalSet::new().block_on(&runtime, check_both(store(self.place.clone())?, store(beside)?))
+        let both = self.check_both(store(self.place.clone())?, store(beside)?);
+        LocalSet::new().block_on(&runtime, both)
     }
 
-    fn report(&self, figures: &Figures) -> String {
+    /// Checks that the place of the record is free or has the cluster's record, and then the object
+    /// beside it.
+    async fn check_both<S: Store + 'static>(
+        &self,
+        record: S,
+        beside: S,
+    ) -> Result<Findings, String> {
+        let found = record.read().await;
+        let found = found.map_err(|why| Unfit::Unreachable(why.to_string()).to_string())?;
+        if let Some(why) = found.as_ref().and_then(|object| other_data(&object.bytes)) {
+            return Err(why.to_owned());
+        }
+        let used_by = found.and_then(|object| named_cluster(&object.bytes));
+        if let (Some(own), Some(other)) = (&self.cluster, &used_by)
+            && own != other
+        {
+            return Err(other_cluster(other));
+        }
+        let figures = check(Rc::new(beside)).await.map_err(|unfit| unfit.to_string())?;
+        Ok(Findings { used_by, figures })
+    }
+
+    fn report(&self, Findings { used_by, figures }: &Findings) -> String {
         let mut text = String::from("store\n");
         let mut line = |label: &str, value: &str| {
             let _ = writeln!(text, "  {label:<22} {value}");
         };
         line("address", &self.address);
         line("kind", name(self.place.kind()));
+        if let Some(cluster) = used_by {
+            line(
+                "in use",
+                &format!("by a cluster named {cluster}; no other one can have this key"),
+            );
+        }
         line("can be a witness", "yes: of 32 writers at the same time one won, 20 times");
         let (typical, longest) = (span(figures.typical), span(figures.longest));
         line("answers", &format!("{typical} typically, {longest} at most"));
@@ -144,16 +181,6 @@ impl CheckedStore {
         }
         text
     }
-}
-
-/// Checks that the place of the record is free or has a record, and then the object beside it.
-async fn check_both<S: Store + 'static>(record: S, beside: S) -> Result<Figures, String> {
-    let found = record.read().await;
-    let found = found.map_err(|why| Unfit::Unreachable(why.to_string()).to_string())?;
-    if let Some(why) = found.and_then(|object| other_data(&object.bytes)) {
-        return Err(why.to_owned());
-    }
-    check(Rc::new(beside)).await.map_err(|unfit| unfit.to_string())
 }
 
 /// Returns the store that a command has added to the cluster. A program runs only if the file of this

@@ -72,6 +72,27 @@ fn a_key_with_the_data_of_another_program_is_refused_before_any_write() {
 }
 
 #[test]
+fn a_key_with_a_record_is_reported_and_refused_for_a_cluster_with_another_name() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let body = format!(r#"{{"cluster":"mail","cluster_id":"{:032x}"}}"#, 7);
+    fs::write(directory.path().join("web"), format!("1\nboss record 1\nproof\n{body}\n"))
+        .expect("ours");
+    let (status, said) = check(directory.path(), KEEPS_ITS_WORD);
+    assert!(status == Some(0) && said.contains("by a cluster named mail"), "{said}");
+    for (cluster, wanted, text) in
+        [("mail", 0, "in use"), ("web", 1, "another cluster, named mail")]
+    {
+        let file = format!(
+            "[cluster]\nname = \"{cluster}\"\n[[member]]\nname = \"alpha\"\naddress = \
+             \"10.0.0.1:26770\"\n[node]\nname = \"alpha\"\n"
+        );
+        fs::write(directory.path().join("cluster.toml"), file).expect("ours");
+        let (status, said) = check(directory.path(), KEEPS_ITS_WORD);
+        assert!(status == Some(wanted) && said.contains(text), "{said}");
+    }
+}
+
+#[test]
 fn a_program_that_cannot_be_started_is_refused_with_the_remedy() {
     let directory = tempfile::tempdir().expect("a directory");
     for (script, mode, remedy) in [

@@ -61,6 +61,20 @@ pub fn other_data(bytes: &[u8]) -> Option<&'static str> {
     )
 }
 
+/// Returns the name of the cluster that a record names, without checking its signature.
+pub fn named_cluster(bytes: &[u8]) -> Option<String> {
+    let body = bytes.strip_prefix(MAGIC.as_bytes())?.split(|byte| *byte == b'\n').nth(2)?;
+    serde_json::from_slice::<OwnerDoc>(body).ok().map(|owner| shown(&owner.cluster))
+}
+
+/// Returns the problem and its remedy if the object is the record of another cluster.
+pub fn other_cluster(name: &str) -> String {
+    format!(
+        "the object is the record of another cluster, named {name}: use another key for each cluster. \
+         If that one no longer exists, delete the object"
+    )
+}
+
 #[derive(Serialize, Deserialize)]
 struct RecordDoc {
     cluster: String,
@@ -168,14 +182,7 @@ impl RecordText {
             serde_json::from_str(body).map_err(|error| damaged(&error.to_string()))?;
         let is_known = |id: &Id| self.ids.contains(&ClusterId(id.0));
         if !is_known(&owner.cluster_id) && !owner.other_ids.iter().any(is_known) {
-            return Err(NoRecord {
-                is_foreign: true,
-                why: format!(
-                    "the object is the record of another cluster, named {}: use another key for each \
-                     cluster. If that one no longer exists, delete the object",
-                    shown(&owner.cluster)
-                ),
-            });
+            return Err(NoRecord { is_foreign: true, why: other_cluster(&shown(&owner.cluster)) });
         }
         self.check_signer(proof, body, state).map_err(strange)?;
         let doc: RecordDoc =
