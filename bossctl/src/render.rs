@@ -307,9 +307,11 @@ pub fn address(member: &Member) -> Option<&str> {
 /// Returns the role of a member, as far as the node that replied knows it.
 fn standing(status: &Status, member: &Member) -> &'static str {
     if let Some(store) = &member.store {
-        return match (member.connected && status.reads_store(), store.in_use) {
+        // The other server may lead by it.
+        let in_use = store.in_use || store.promise.as_ref().is_some_and(|it| it.left_ms > 0);
+        return match (member.connected && status.reads_store(), in_use) {
             (false, _) => "unknown",
-            (true, false) if store.trouble.is_some() => "no vote",
+            (true, _) if store.trouble.is_some() && !store.in_use => "no vote",
             (true, false) => "not needed",
             (true, true) => "in use",
         };

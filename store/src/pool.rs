@@ -165,6 +165,9 @@ impl Pool {
             Some(rustls::Error::InvalidMessage(_)) => Failure::Unknown(format!(
                 "{host} does not answer with TLS: if it has no encryption, the address needs http://"
             )),
+            _ if *host == address.to_string() => {
+                Failure::Unknown(format!("cannot connect to {host}: {error}"))
+            }
             _ => Failure::Unknown(format!("cannot connect to {host} at {address}: {error}")),
         }
     }

@@ -63,7 +63,7 @@ pub enum Ca {
         /// Directory of the authority, as in [tls] authority [default: /etc/boss/ca]
         #[arg(long, value_name = "DIR")]
         dir: Option<PathBuf>,
-        /// Do it although observers are attached, which then cannot connect any more
+        /// Do it although a store has no vote, or observers are attached and will be locked out
         #[arg(long)]
         force: bool,
     },

@@ -47,7 +47,7 @@ pub fn ca(all: &Args, args: &Ca) -> Result<Exit, Failure> {
         Ca::Replace { instance, dir, force } => {
             let dir = dir.clone().map_or_else(|| own(instance.as_deref(), "ca"), Ok)?;
             if !force {
-                spare_observers(all, &dir)?;
+                refuse_harm(all, &dir)?;
             }
             ca::replace(&dir, &mut out)
         }
@@ -60,9 +60,9 @@ pub fn ca(all: &Args, args: &Ca) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
-/// Refuses a replacement if the bossd that signs with `dir` knows of attached observers. It would change
-/// only the members. Without a running bossd, nothing is known.
-fn spare_observers(args: &Args, dir: &Path) -> Result<(), Failure> {
+/// Refuses a replacement if the bossd that signs with `dir` knows of attached observers, or of a store
+/// that does not answer. They would miss it. Without a running bossd, nothing is known.
+fn refuse_harm(args: &Args, dir: &Path) -> Result<(), Failure> {
     let server = Server::this();
     let has_it = |daemon: &Daemon| dir.starts_with(server.files(daemon).join("ca"));
     let owner = args.named().or_else(|| server.daemons().into_iter().find(has_it));
@@ -71,6 +71,14 @@ fn spare_observers(args: &Args, dir: &Path) -> Result<(), Failure> {
         Err(Failure::Daemon(ClientError::NotThere { .. })) => return Ok(()),
         connected => understood(connected?.status()?)?,
     };
+    if let Some(store) = status.members.iter().find(|it| it.store.is_some() && !it.votes_now()) {
+        return Err(Failure::No(format!(
+            "the store {} has no vote now, and its record must be signed anew: `bossctl status` says \
+             what to do first. With --force, the record has no vote until both servers have reached \
+             the store again",
+            store.name
+        )));
+    }
     match status.observers.attached {
         0 => Ok(()),
         count => Err(Failure::No(format!(

@@ -133,7 +133,7 @@ impl Driver {
 
     /// Applies the whole configuration, or nothing.
     fn take(&mut self, prepared: Prepared) -> Result<AppliedReload, Vec<String>> {
-        let Prepared { config, canonical, tls, facts, cluster_ids, access, notes, store } =
+        let Prepared { config, canonical, tls, facts, cluster_ids, access, mut notes, store } =
             prepared;
         self.peers.renew(&tls, &cluster_ids).map_err(|error| vec![error.to_string()])?;
         logging::set_level(config.log.level);
@@ -144,6 +144,7 @@ impl Driver {
         self.copy_settings();
         self.tls.send_replace(tls);
         self.renew_store(store);
+        notes.extend(self.store.needs_restart(&config));
         self.background.discovery.clear();
         let ready = self.background.take(config, canonical, facts);
         self.renewal.check_soon(clock::now());

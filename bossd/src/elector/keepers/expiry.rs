@@ -1,7 +1,7 @@
 //! The log lines about drains and pauses, which every node writes. The leader also ends those whose
 //! time is over.
 
-use election::{ClusterState, Command, Span, Standing};
+use election::{ClusterState, Command, NodeId, Span, Standing};
 use tracing::info;
 
 use crate::clock::{self, utc};
@@ -17,7 +17,7 @@ impl Driver {
         if !(leads || gives_way(self)) || self.forwards.is_waiting_for_core() {
             return;
         }
-        let Some(command) = over(state, clock::wall_s()) else { return };
+        let Some(command) = over(state, self.background.me(), clock::wall_s()) else { return };
         let line = match &command {
             Command::Undrain { node } => format!("the time of the drain of {node} is over"),
             _ => "the time of the pause is over".to_owned(),
@@ -30,16 +30,17 @@ impl Driver {
     }
 }
 
-/// Returns the command that ends one drain or pause whose time is over.
-fn over(state: &ClusterState, wall_s: u64) -> Option<Command> {
+/// Returns the command that ends one drain or pause whose time is over. The drain of `me` comes before
+/// other drains, because it can end its wait (N11).
+fn over(state: &ClusterState, me: &NodeId, wall_s: u64) -> Option<Command> {
     let is_over = |until: Option<u64>| until.is_some_and(|until| until <= wall_s);
     if state.paused.as_ref().is_some_and(|paused| is_over(paused.until)) {
         return Some(Command::Resume);
     }
-    let mut drains = state.members.iter().filter_map(|(node, member)| {
+    let drains = state.members.iter().filter_map(|(node, member)| {
         member.drained.as_ref().filter(|drained| is_over(drained.until)).map(|_| node)
     });
-    drains.next().map(|node| Command::Undrain { node: node.clone() })
+    drains.min_by_key(|node| *node != me).map(|node| Command::Undrain { node: node.clone() })
 }
 
 /// Returns a log line for each drain and pause that begins, ends or changes between two states.
@@ -77,9 +78,7 @@ fn how(until: Option<u64>, reason: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use election::{
-        Address, Drained, Kind, Member, Members, NodeId, Paused, Policy, Profile, Timing,
-    };
+    use election::{Address, Drained, Kind, Member, Members, Paused, Policy, Profile, Timing};
 
     use super::*;
 
@@ -105,12 +104,15 @@ mod tests {
 
     #[test]
     fn drains_and_pauses_end_by_the_wall_clock() {
+        let over = |state: &ClusterState, wall_s| over(state, &NodeId::new("beta"), wall_s);
         let mut state = cluster_state();
         drained(&mut state, "alpha", None, "");
         drained(&mut state, "beta", Some(1_000), "");
         assert_eq!(over(&state, 999), None);
         let undrain = Command::Undrain { node: NodeId::new("beta") };
         assert_eq!(over(&state, 1_000), Some(undrain.clone()));
+        drained(&mut state, "alpha", Some(1_000), "");
+        assert_eq!(over(&state, 1_000), Some(undrain.clone()), "its own drain comes first");
         state.paused = Some(Paused { until: None, reason: String::new() });
         assert_eq!(over(&state, 2_000), Some(undrain));
         state.paused = Some(Paused { until: Some(1_500), reason: String::new() });

@@ -122,7 +122,8 @@ pub(super) fn done(change: &MemberChange, before: &Members) -> (String, Option<S
         MemberChange::Add { node, address, .. } if address.is_store() => {
             let text = format!(
                 "{node} is a member, and gets its vote when both servers have used the store for some \
-                 seconds. Each of them needs [store] in node.toml: see boss-witness(7)"
+                 seconds. Each bossd must have started with [store] in node.toml, and profile = \"pair\" \
+                 suits most stores: see boss-witness(7)"
             );
             (text, Some(format!("{MEMBER} remove {node}")))
         }

@@ -229,12 +229,16 @@ pub(super) fn done(command: &Command, before: &Snapshot) -> Done {
         Command::Resume => {
             (format!("the cluster {} paused", no_longer(before.state.paused.is_some())), None)
         }
-        Command::Apply(_) => (
-            "the cluster has the timing, policy and priorities of the file; a new fence window \
-             applies from the next boss on"
-                .to_owned(),
-            None,
-        ),
+        Command::Apply(settings) => {
+            let is_new = settings.timing.fence != before.state.timing.fence;
+            let fence =
+                if is_new { "; a new fence window applies from the next boss on" } else { "" };
+            let text = format!(
+                "the cluster has the timing, policy and priorities of the file{fence}. Run `bossctl \
+                 reload` on each server whose file has changed"
+            );
+            (text, None)
+        }
         Command::Clear { node } => {
             let mut held_off = before.hold_offs.iter().chain(&before.limited);
             let was = held_off.any(|(held, _)| held == node);

@@ -78,6 +78,13 @@ impl StoreMember {
         }
     }
 
+    /// Returns a note for a reload if this configuration has a store, and the elector can reach none.
+    pub(in crate::elector) fn needs_restart(&self, config: &Config) -> Option<String> {
+        (self.thread.is_none() && is_wanted(config)).then(|| {
+            "bossd was started without a store: restart it, so that it can use one".to_owned()
+        })
+    }
+
     /// Returns the next news of the thread. It can be cancelled without a loss.
     pub(in crate::elector) async fn next(&mut self) -> Option<StoreNews> {
         self.news.recv().await

@@ -105,8 +105,8 @@ fn without_vote(view: &StoreView) -> &'static str {
     match view.answered {
         None => "the store has not answered yet",
         Some(_) => {
-            "the record gets its vote when both servers have been connected for some seconds. If it \
-             was deleted or replaced, run `bossctl reload` on the boss"
+            "the record gets its vote when both servers have been connected for some seconds. If \
+             they are and this stays, run `bossctl reload` on the boss"
         }
     }
 }

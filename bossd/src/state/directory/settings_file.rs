@@ -77,9 +77,8 @@ impl SettingsFile {
 
 fn head(cluster: &str) -> String {
     format!(
-        "# The present settings of cluster {cluster}. This file can be copied to \
-         /etc/boss/cluster.toml.\n\
-         # bossd writes it at each change. Sections of one server, such as [hooks], belong in \
-         node.toml.\n\n"
+        "# The present settings of cluster {cluster}. bossd writes this file at each change.\n\
+         # It lacks the sections of one server, such as [[address]], [[check]] and [hooks]. Move those\n\
+         # from /etc/boss/cluster.toml to node.toml before you replace that file with this one.\n\n"
     )
 }

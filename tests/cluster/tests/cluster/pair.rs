@@ -122,6 +122,10 @@ fn the_boss_stays_if_the_link_between_two_servers_is_cut() {
         let reasons = &seen[other].status()?.posture.reasons;
         reasons.iter().any(|reason| reason.contains("has a promise in tie")).then_some(())
     });
+    until("the other server shows that the record is in use", || {
+        let (_, said) = ctl(&bed, other, &["status"]);
+        said.lines().any(|line| line.contains(TIE) && line.contains("in use")).then_some(())
+    });
     bed.set_isolated(boss.index, false);
     bed.agree_on(&boss);
     bed.judge(Some(&boss));
@@ -351,4 +355,34 @@ fn the_other_server_takes_over_just_after_the_authority_was_replaced() {
     bed.host_dies(boss.index);
     let next = bed.boss_after(&boss);
     bed.judge(Some(&next));
+}
+
+#[test]
+fn the_authority_is_not_replaced_while_the_store_is_away() {
+    let (store, mut bed, boss) = start();
+    store.set(Mood::Away);
+    assert!(reload(&bed, boss.index).taken);
+    bed.until("a store without a vote", |seen| {
+        tie(seen[boss.index].status()?).filter(|tie| !tie.votes_now()).map(drop)
+    });
+    let authority = bed.dir().join("ca");
+    let replace = ["ca", "replace", "--dir", authority.to_str().expect("plain")];
+    let (code, said) = ctl(&bed, boss.index, &replace);
+    assert!(code == Some(1) && said.contains("the store tie has no vote now"), "{said}");
+    assert!(!authority.join("ca.next.crt").exists());
+}
+
+#[test]
+fn a_reload_says_that_the_first_store_needs_a_restart() {
+    let mut bed = Bed::prepare(&harness::plan(&["alpha"]));
+    bed.start_all().expect("started");
+    bed.boss();
+    let says_it = |bed: &Bed| reload(bed, 0).notes.iter().any(|it| it.contains("without a store"));
+    assert!(!says_it(&bed));
+    let text = fs::read_to_string(bed.node(0).config()).expect("a file");
+    fs::write(bed.node(0).config(), text + "\n[store]\n").expect("written");
+    assert!(says_it(&bed));
+    restart(&mut bed, 0);
+    bed.boss();
+    assert!(!says_it(&bed));
 }

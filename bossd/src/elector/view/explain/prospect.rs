@@ -1,7 +1,7 @@
 //! Predicts what would happen if the boss died now: which node would take over, and how soon.
 
 use control::model::Member;
-use election::{Timing, WhenAllFail};
+use election::{Claim, ClusterState, Timing, WhenAllFail};
 
 use super::{ExplainedNode, store_grounds};
 use crate::elector::view::posture::detached;
@@ -68,17 +68,25 @@ pub(super) fn if_lost(about: &ExplainedNode<'_>) -> String {
             }
         };
     }
-    let timing: &Timing = &about.snapshot.state.timing;
-    let worst = timing.bounds(status.quorum.voters).host_loss_worst;
+    let worst = timing_of_boss(&about.snapshot.state).bounds(status.quorum.voters).host_loss_worst;
     match boss {
         Some(boss) => {
             let (more, why) = store_grounds::delay(about, boss).unwrap_or_default();
             let worst = worst.plus(more);
+            let provided = store_grounds::condition(about, next.as_str()).unwrap_or_default();
             format!(
                 "{if_it_died}, {next} would take over: its promote hooks would begin within \
-                 {worst}{why}"
+                 {worst}{why}{provided}"
             )
         }
         None => format!("{if_it_died}, {next} is the next to become boss"),
+    }
+}
+
+/// W2: a successor waits for the fence window that the boss got at its promotion.
+fn timing_of_boss(state: &ClusterState) -> Timing {
+    match &state.claim {
+        Claim::Held(held) => Timing { fence: held.fence, ..state.timing },
+        Claim::Unknown | Claim::None => state.timing,
     }
 }

@@ -67,6 +67,16 @@ pub(super) fn prospect(about: &ExplainedNode<'_>, boss: &str) -> Option<String> 
     is_unusable.then(|| format!("no node could become boss: {name} cannot use {tie}"))
 }
 
+/// Returns the clause that a takeover by `next` needs if the other server cannot use the store. `next` may
+/// notice the same only at its next read, minutes later (N7).
+pub(super) fn condition(about: &ExplainedNode<'_>, next: &str) -> Option<String> {
+    let status = about.status;
+    let (tie, _) = store_status::of(status)?;
+    let mut servers = status.members.iter().filter(|it| it.voter && it.store.is_none());
+    let other = servers.find(|it| it.name != next && !has_store_vote(status, &it.name))?;
+    Some(format!(", but only if it can still use {}, which {} cannot", tie.name, other.name))
+}
+
 /// Returns what a server that knows no boss waits for, if the record has a promise to the other one.
 pub(super) fn promised_away(about: &ExplainedNode<'_>) -> Option<String> {
     let (tie, store) = store_status::of(about.status)?;
@@ -93,11 +103,12 @@ pub(super) fn delay(about: &ExplainedNode<'_>, boss: &str) -> Option<(Span, Stri
 mod tests {
     use control::explanation::Explanation;
     use control::model::{Alarm, Level, Status};
-    use election::Moment;
+    use election::{Claim, Moment};
 
     use super::*;
     use crate::elector::view::explain::explain;
     use crate::elector::view::explain::tests::beta_follows_alpha;
+    use crate::elector::view::picture::Picture;
 
     /// Explains beta, which has lost alpha. Gamma is a store.
     fn beta(store: StoreStatus) -> Explanation {
@@ -143,7 +154,10 @@ mod tests {
 
     /// Returns beta's prediction. Beta is the boss, alpha could follow it, and gamma is a store.
     fn if_beta_died(change: impl FnOnce(&mut Status)) -> String {
-        let mut picture = beta_follows_alpha();
+        if_beta_died_in(beta_follows_alpha(), change)
+    }
+
+    fn if_beta_died_in(mut picture: Picture, change: impl FnOnce(&mut Status)) -> String {
         let status: &mut Status = picture.status_mut();
         status.boss.as_mut().expect("alpha").node = "beta".to_owned();
         status.alarms.clear();
@@ -159,6 +173,8 @@ mod tests {
     fn the_prediction_depends_on_whether_the_successor_can_use_the_store() {
         let own_trouble = if_beta_died(|status| status.members[2].connected = false);
         assert!(own_trouble.contains("alpha would take over"), "{own_trouble}");
+        let condition = "but only if it can still use gamma, which beta cannot";
+        assert!(own_trouble.ends_with(condition), "{own_trouble}");
         let text = "alpha cannot use gamma: 403".to_owned();
         let told = if_beta_died(|it| it.alarms.push(Alarm { level: Level::Degraded, text }));
         assert_eq!(told, "if beta died now, no node could become boss: alpha cannot use gamma");
@@ -181,6 +197,16 @@ mod tests {
         );
         assert!(if_beta_died(|_| ()).ends_with(" within 1302 ms"));
         assert!(promised.contains(" within 11."), "{promised}");
+    }
+
+    #[test]
+    fn the_prediction_has_the_fence_window_that_the_boss_got_at_its_promotion() {
+        let mut picture = beta_follows_alpha();
+        let state = std::sync::Arc::make_mut(&mut picture.snapshot.state);
+        let Claim::Held(held) = &mut state.claim else { panic!("there is a boss") };
+        held.fence = Span::from_secs(6);
+        let told = if_beta_died_in(picture, |_| ());
+        assert!(told.contains(" within 6"), "{told}");
     }
 
     #[test]

@@ -44,8 +44,8 @@ pub fn of_this_node(status: &Status) -> Vec<(Level, String)> {
             Degraded,
             format!(
                 "cluster.toml of {node} differs from the cluster in {keys}; the cluster's values \
-                 apply: correct the file and run `bossctl reload`, or publish its values with \
-                 `bossctl apply`{place}"
+                 apply: run `bossctl reload` there when the file is correct, or publish its values \
+                 with `bossctl apply`{place}"
             ),
         ));
     }
