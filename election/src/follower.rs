@@ -39,6 +39,8 @@ pub(crate) struct Campaign {
     pub no_lease_until: Moment,
     /// N11: until then this node does not campaign, unless it can be boss.
     pub gives_way_until: Moment,
+    /// N11: that wait began with a version that was not committed.
+    pub gives_way_uncommitted: bool,
     /// Fewer than a quorum answered lately. Until then no leader hands over to this node by
     /// preference.
     pub cut_off_until: Moment,

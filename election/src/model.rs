@@ -351,6 +351,7 @@ impl Campaign {
             without_lease: _,
             no_lease_until,
             gives_way_until,
+            gives_way_uncommitted: _,
             cut_off_until,
             answered: _,
         } = self;

@@ -197,6 +197,7 @@ impl Node {
                 without_lease: 0,
                 no_lease_until: now,
                 gives_way_until: Moment::default(),
+                gives_way_uncommitted: false,
                 cut_off_until: now,
                 answered: BTreeSet::new(),
             },

@@ -43,6 +43,7 @@ impl Node {
             let candidate = env.from.clone();
             self.note(Note::RefusedVote { candidate, term: proposed, pre_vote: true, refusal });
         }
+        self.end_wait_for_older(version);
         let promised = self.promise.runs(now);
         let is_better = self.rank(now).is_some_and(|mine| mine < rank)
             && self.hard.state.version >= version

@@ -4,7 +4,7 @@
 use crate::boss::Phase;
 use crate::command::{Command, CommandError};
 use crate::eligibility::Ineligible;
-use crate::id::NodeId;
+use crate::id::{NodeId, Version};
 use crate::leader::Leader;
 use crate::moment::{Moment, Span};
 use crate::mutant::Mutant;
@@ -45,6 +45,15 @@ impl Node {
         // N2, N7: the other server sees the last renewal within Q/5, and then waits for Q.
         let enough = self.hard.state.timing.record_promise().times(3).part(2);
         self.campaign.gives_way_until = now.plus(enough);
+        self.campaign.gives_way_uncommitted = !self.is_committed();
+    }
+
+    /// Ends the wait for a server that asks for a vote and lacks a version that only this node may have.
+    /// It can get that version only from a leader.
+    pub(crate) fn end_wait_for_older(&mut self, version: Version) {
+        if self.campaign.gives_way_uncommitted && version < self.hard.state.version {
+            self.campaign.gives_way_until = Moment::default();
+        }
     }
 
     /// Returns for how much longer this node leaves the election to the other server.
