@@ -51,6 +51,9 @@ pub struct Health {
     /// The epoch and the name of the acting boss that it follows. An extension: [`BOSS`].
     #[serde(skip)]
     pub boss: Option<(u64, String)>,
+    /// Whether its files have a virtual address. An empty extension: [`HAS_ADDRESS`].
+    #[serde(skip)]
+    pub has_address: bool,
 }
 
 /// A problem that a node reports to its peers, so that their status shows it too.
@@ -113,6 +116,7 @@ impl Health {
         extensions.extend(list_of(ADDRESSES, self.addresses.iter().map(alarm).collect()));
         extensions.extend(self.score.map(|score| (SCORE, to_bytes(&score))));
         extensions.extend(self.boss.as_ref().map(|boss| (BOSS, to_bytes(boss))));
+        extensions.extend(self.has_address.then(|| (HAS_ADDRESS, Vec::new())));
         let observers = self.observers.as_ref().filter(|bytes| bytes.len() <= LONGEST_EXTENSION);
         extensions.extend(observers.map(|bytes| (OBSERVERS, bytes.to_vec())));
         encode(&body, &extensions)
@@ -129,6 +133,7 @@ impl Health {
         health.addresses = list_in(&extensions, ADDRESSES)?;
         health.score = extensions.get(&SCORE).map(|score| from_bytes(score)).transpose()?;
         health.boss = extensions.get(&BOSS).map(|boss| from_bytes(boss)).transpose()?;
+        health.has_address = extensions.contains_key(&HAS_ADDRESS);
         health.observers = match extensions.get(&OBSERVERS) {
             Some(bytes) if bytes.len() > LONGEST_EXTENSION => {
                 return Err(SchemaError::value("the length of an extension", bytes.len()));
@@ -195,6 +200,8 @@ const SCORE: u16 = 6;
 const OBSERVERS: u16 = 7;
 /// The number of the extension with [`Health::boss`].
 const BOSS: u16 = 8;
+/// The number of the extension that stands for [`Health::has_address`].
+const HAS_ADDRESS: u16 = 9;
 const MOST_ALARMS: usize = 32;
 /// In bytes.
 const LONGEST_TEXT: usize = 4 * 1024;
@@ -231,6 +238,7 @@ mod tests {
             addresses: vec![alarm],
             score: Some(-7),
             boss: Some((9, "alpha".to_owned())),
+            has_address: true,
             ..health
         };
         let lost = vec![lost("gamma: its job may still be active")];
@@ -246,6 +254,7 @@ mod tests {
             addresses,
             score: None,
             boss: None,
+            has_address: false,
             ..health
         };
         assert_eq!(old, without);

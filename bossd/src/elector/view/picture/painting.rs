@@ -184,6 +184,7 @@ impl Background {
             addresses: self.address_alarms(now, snapshot),
             score: snapshot.facts.health.score,
             observers: self.told_observers(),
+            has_address: !self.config.addresses.is_empty(),
             boss: snapshot.boss.as_ref().map(|(node, epoch)| (epoch.0, node.to_string())),
         }
     }
@@ -227,6 +228,7 @@ impl Background {
             (Degraded, self.fence_trouble.clone()),
             (Degraded, not_renewed),
             (Degraded, self.no_score(snapshot)),
+            (Degraded, self.no_address(snapshot)),
         ];
         // Without the copy, cluster.toml matters after the loss of the state directory.
         let is_old = || self.file_differs(snapshot).iter().any(|key| is_of_members(key));

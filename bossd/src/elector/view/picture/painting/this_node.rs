@@ -55,6 +55,21 @@ impl Background {
         self.addresses.alarms(now, snapshot.me.as_str(), acts_for)
     }
 
+    /// Returns that this server would be boss without a virtual address, while another one has some.
+    pub(super) fn no_address(&self, snapshot: &Snapshot) -> Option<String> {
+        let members = &snapshot.state.members;
+        let can_be_boss = |name| members.find(name).is_some_and(|it| it.kind == Kind::Voter);
+        if !self.config.addresses.is_empty() || !can_be_boss(&snapshot.me) {
+            return None;
+        }
+        let has_some = |name| self.healths.of(name).is_some_and(|health| health.has_address);
+        let (other, _) = members.iter().find(|(name, _)| can_be_boss(name) && has_some(name))?;
+        Some(format!(
+            "it has no [[address]], and {other} has: as boss it sets no virtual address. Copy that \
+             section from {other}, and run `bossctl reload`"
+        ))
+    }
+
     /// Returns that this server has no number for the order of preference, although the cluster has a
     /// program for it. If the file of this server lacks the program, `file_differs` says so.
     pub(super) fn no_score(&self, snapshot: &Snapshot) -> Option<String> {
@@ -77,6 +92,7 @@ mod tests {
     use election::NodeId;
 
     use super::*;
+    use crate::config::{Source, Sources, parse};
     use crate::elector::peers::health::Health;
     use crate::elector::view::explain::tests::{background, snapshot};
 
@@ -106,6 +122,28 @@ mod tests {
         let why = "its check haproxy fails: no such process";
         assert_eq!((status.this.eligible, status.this.why_not.as_deref()), (false, Some(why)));
         assert_eq!(picture.health().checks, *background.checks);
+    }
+
+    #[test]
+    fn a_voter_without_a_virtual_address_says_so_if_another_voter_has_one() {
+        let mut background = background(Ok(()));
+        let with_address = Health { has_address: true, ..Health::default() };
+        let says_it = |background: &mut Background| {
+            let picture = background.paint(Moment::default(), snapshot(), Vec::new());
+            let alarms = picture.health().alarms;
+            alarms.iter().any(|it| it.text.starts_with("beta: it has no [[address]], and alpha"))
+        };
+        background.set_health(NodeId::new("gamma"), with_address.clone());
+        assert_eq!(background.no_address(&snapshot()), None, "gamma is a witness");
+        background.set_health(NodeId::new("alpha"), with_address);
+        assert!(says_it(&mut background));
+        let file = "[cluster]\nname = \"web\"\n[[member]]\nname = \"beta\"\naddress = \
+                    \"10.0.0.2:26770\"\n[[address]]\naddress = \"10.0.0.9\"\n";
+        let cluster = Source { path: "cluster.toml".into(), text: file.to_owned() };
+        let sources = Sources { cluster, node: None, directory: "/etc".into(), own_address: None };
+        background.config = parse(&sources, "beta").expect("valid").into();
+        assert!(!says_it(&mut background));
+        assert!(background.paint(Moment::default(), snapshot(), Vec::new()).health().has_address);
     }
 
     #[test]
