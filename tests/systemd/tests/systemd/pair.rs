@@ -125,6 +125,8 @@ fn the_boss_of_two_servers_stays_if_a_link_or_the_store_is_lost() {
     store.set_link(false).expect("our own link");
     renewals(&site, &boss, 50);
     store.set_link(true).expect("our own link");
+    // Until a request that has failed is repeated, the store is still lost for the boss.
+    assert_eq!(ready(&site), boss);
 
     let before = store.count("PUT web");
     site.lan().set_firewall(&Firewall::open(2).isolate(boss.index)).expect("a firewall");
