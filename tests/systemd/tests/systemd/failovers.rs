@@ -74,7 +74,7 @@ fn failures(site: &mut Site, mut boss: Acting, client: &Client) -> Acting {
 }
 
 /// Waits until this host serves the client.
-fn is_served(client: &Client, host: usize) {
+pub(crate) fn is_served(client: &Client, host: usize) {
     let now_ns = boot_ns();
     until(&format!("{} serves the client", NAMES[host]), || {
         (client.answered_since(now_ns) == Some(host)).then_some(())

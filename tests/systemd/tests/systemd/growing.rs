@@ -11,6 +11,7 @@ use harness::{Acting, Seen, boot_ns, until};
 use network::{Client, SHARED, SharedAddress, WebSite, address};
 use systemd::{Machine, Site, Tree};
 
+use crate::failovers::is_served;
 use crate::possible;
 
 #[test]
@@ -24,6 +25,8 @@ fn a_cluster_grows_shrinks_and_is_renewed_and_a_web_client_notices_only_the_plan
     let _web_site = WebSite::start(site.lan()).expect("a web site");
     let holders = SharedAddress::watch(site.lan()).expect("a watch over the address");
     let client = Client::start(site.lan(), &[]).expect("a client");
+    // A new link may lose the first ARP request, which is repeated after a second.
+    is_served(&client, ALPHA);
     let begin = boot_ns();
 
     for (host, voters) in (BETA..SERVERS).zip(2..) {
@@ -61,8 +64,7 @@ fn a_cluster_grows_shrinks_and_is_renewed_and_a_web_client_notices_only_the_plan
     }
     site.agree_on(&fourth);
 
-    let end = boot_ns();
-    until("an answer of beta", || (client.answered_since(end) == Some(BETA)).then_some(()));
+    is_served(&client, BETA);
     let effects = site.judge(Some(&fourth));
     assert_eq!(effects.len(), 1 + PLANNED_MOVES, "{effects:?}");
     assert_eq!(holders.doubles(), Ok(Vec::new()));
