@@ -133,6 +133,17 @@ impl Bed {
         poll(BETWEEN_LOOKS, || found(&self.seen())).unwrap_or_else(|| self.give_up(what))
     }
 
+    /// The same for work whose duration depends on the speed of the machine, as it keeps a processor
+    /// busy.
+    pub fn until_worked<T>(
+        &mut self,
+        what: &str,
+        mut found: impl FnMut(&[Seen]) -> Option<T>,
+    ) -> T {
+        let found = (0..LIMITS_FOR_WORK).find_map(|_| poll(LONGEST_PAUSE, || found(&self.seen())));
+        found.unwrap_or_else(|| self.give_up(&format!("{what} ({LIMITS_FOR_WORK} times)")))
+    }
+
     /// Fails the test with the state and the last problems of each node. CI may show no more than this
     /// message.
     fn give_up(&mut self, what: &str) -> ! {
@@ -341,6 +352,7 @@ impl Drop for Bed {
 
 /// Nothing takes a quarter of this on an idle machine, but two tests share two processors.
 const LIMIT_MS: u64 = 30_000;
+const LIMITS_FOR_WORK: u32 = 6;
 const BETWEEN_LOOKS: Duration = Duration::from_millis(10);
 const LONGEST_PAUSE: Duration = Duration::from_millis(100);
 const LOG_LINES: usize = 60;

@@ -9,7 +9,8 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
 use bossctl::playground::ports::reserve;
-use harness::{bossctl, bossd, http, programs, until};
+use harness::store::TIE;
+use harness::{Seen, bossctl, bossd, http, programs, until};
 use store::{Client, Credentials, Failure, Kind, Object, Place, Store, Swap};
 use tempfile::TempDir;
 
@@ -98,6 +99,11 @@ fn serves_a_failover(address: &str, credentials: Option<&str>) {
         with_credentials(&bed, text);
     }
     bed.start_all().expect("started");
+    // Each check has 700 requests, and Azurite needs much processor time for them.
+    bed.until_worked("both servers have checked the store", |seen| {
+        let checked = |seen: &Seen| seen.status()?.member(TIE)?.store.as_ref()?.checked_s;
+        seen.iter().all(|seen| checked(seen).is_some()).then_some(())
+    });
     let first = ready(&mut bed);
     bed.host_dies(first.index);
     let second = bed.boss_after(&first);
