@@ -203,6 +203,9 @@ impl Environment for World {
 
     fn left(&mut self, host: HostId) {
         self.say(Some(host), || "left".to_owned());
+        if self.cluster.hosts[host].own.stays_off {
+            return self.power_off(host);
+        }
         self.end_processes(host);
         let delay = self.random.between(100 * MILLI, 3_000 * MILLI);
         self.cluster.after(delay, world::Event::StartExecutor { host });

@@ -2,7 +2,7 @@
 //! restrictions. Then the best boss that the policy allows has to appear within a bound
 //! (PROTOCOL.md 9.20).
 
-use election::{Command, Failback, Kind, Member, NodeId, Phase, ranking_by_health};
+use election::{Command, Failback, Kind, Member, NodeId, Phase, Settings, ranking_by_health};
 use world::prelude::*;
 use world::{Event, ExecutorInput, HostId, MILLI, SECOND};
 
@@ -42,7 +42,7 @@ impl World {
                 return self.heal_roles();
             }
             if found.is_none() && self.cluster.now >= end {
-                self.no_boss();
+                self.no_boss("9.20: no boss", self.bound());
             }
             assert!(self.cluster.now < end + 60 * SECOND, "the boss changes for ever");
         }
@@ -148,6 +148,18 @@ impl World {
         }
     }
 
+    /// Asks the leader for other settings, unless it has them. It may refuse, so the caller repeats this.
+    pub(crate) fn apply(&mut self, change: impl FnOnce(&mut Settings)) {
+        let Some(leader) = self.leader() else { return };
+        let Some(elector) = &self.cluster.hosts[leader].elector else { return };
+        let present = Settings::of(elector.node.state());
+        let mut settings = present.clone();
+        change(&mut settings);
+        if settings != present {
+            let _ = self.command(leader, Command::Apply(Box::new(settings)));
+        }
+    }
+
     /// The boss with live effects, if it is the one that the policy wants.
     fn wanted_boss(&self) -> Option<HostId> {
         let (boss, _) = self.oracle.only_effect()?;
@@ -168,8 +180,9 @@ impl World {
         (may_stay || best.first() == Some(&&here.name)).then_some(boss)
     }
 
-    fn no_boss(&mut self) {
-        let mut text = format!("9.20: no boss within {} ms:", self.bound() / MILLI);
+    /// Fails with the state of each host.
+    pub(crate) fn no_boss(&mut self, what: &str, bound: u64) {
+        let mut text = format!("{what} within {} ms:", bound / MILLI);
         for host in &self.cluster.hosts {
             let at = host.clock.read(self.cluster.now);
             let is = host.elector.as_ref().map(|e| e.node.snapshot(at));

@@ -26,6 +26,8 @@ pub(crate) struct Own {
     pub(crate) doomed: Instant,
     /// The elector was told to leave.
     pub(crate) leaving: bool,
+    /// When it has left, the host is switched off.
+    pub(crate) stays_off: bool,
     /// With [`ShellMutant::CachedNow`](crate::mutants::ShellMutant::CachedNow): the time that the
     /// elector read before it was stopped.
     pub(crate) cached_now: Option<Moment>,
@@ -43,6 +45,7 @@ impl Own {
             fence_ends: None,
             doomed: 0,
             leaving: false,
+            stays_off: false,
             cached_now: None,
         }
     }

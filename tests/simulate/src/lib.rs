@@ -5,10 +5,11 @@
 //!
 //! The cluster itself is in the crate `world`. Reading order here: `simulation` (the state of one
 //! world), `fault` and `inject` (what goes wrong), `environment`, `hooks`, `host`, `disk`,
-//! `network`, `store`, `ill` (what the seed decides for the cluster), `oracle` (what must hold), `heal` and
-//! `roles` (what must come back), `mutants` (what is broken on purpose).
+//! `network`, `store`, `ill` (what the seed decides for the cluster), `oracle` (what must hold), `heal`,
+//! `roles` and `apart` (what must come back), `mutants` (what is broken on purpose).
 #![forbid(unsafe_code)]
 
+mod apart;
 mod disk;
 mod draw;
 mod environment;

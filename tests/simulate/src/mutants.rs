@@ -62,6 +62,12 @@ impl Broken {
         self.name().starts_with("Store") || self.name().strip_prefix('N').is_some_and(is_rule)
     }
 
+    /// Returns whether a pair ends with a link that stays cut. That phase would double the search for the
+    /// other mutants.
+    pub(crate) fn needs_lasting_cut(self) -> bool {
+        self == Self::Nothing || self.name().starts_with("N11")
+    }
+
     /// The name for `--mutant`.
     pub fn name(self) -> &'static str {
         match self {

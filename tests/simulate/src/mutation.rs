@@ -28,9 +28,8 @@ const FOR_EVERY_RULE: u64 = 600;
 /// cost only time. N10 decides something only if a store breaks its word, and N3's comparison of versions
 /// only if a write lands between a pre-vote and its vote. The scripts `confirm_alive`, `member_*`,
 /// `no_ping_pong`, `demote_again`, `role_*` and `store_*` notice them. A boss that hands over before its
-/// first result breaks no property; `boss_without_result` notices that. N11 matters while a link stays cut,
-/// which none does in the quiet phase.
-const OUTSIDE: [Broken; 28] = [
+/// first result breaks no property; `boss_without_result` notices that.
+const OUTSIDE: [Broken; 25] = [
     Broken::Core(Mutant::V7BelievesForEver),
     Broken::Core(Mutant::R1IgnoresUnpromised),
     Broken::Core(Mutant::M1ChangesUncommitted),
@@ -47,9 +46,6 @@ const OUTSIDE: [Broken; 28] = [
     Broken::Core(Mutant::M7ForgetsClaims),
     Broken::Core(Mutant::M8FoundsAnother),
     Broken::Core(Mutant::H3LeavesWithoutResult),
-    Broken::Core(Mutant::N11KeepsTheRecord),
-    Broken::Core(Mutant::N11GivesWayAtOnce),
-    Broken::Core(Mutant::N11GivesWayOnce),
     Broken::Core(Mutant::H6ForgetsChanges),
     Broken::Core(Mutant::G3DecidesAtOnce),
     Broken::Core(Mutant::G4CountsFromReceipt),

@@ -3,9 +3,7 @@
 
 use std::sync::Arc;
 
-use election::{
-    ClusterState, Command, Epoch, Kind, NodeId, RoleName, RoleRule, Settings, Share, sizes,
-};
+use election::{ClusterState, Command, Epoch, Kind, NodeId, RoleName, RoleRule, Share, sizes};
 use world::{Host, MILLI, SECOND};
 
 use crate::simulation::World;
@@ -92,14 +90,8 @@ impl World {
 
     /// Gives the cluster the roles that it should have, unless it has them.
     fn define_roles(&mut self) {
-        let Some(leader) = self.leader() else { return };
-        let Some(elector) = &self.cluster.hosts[leader].elector else { return };
-        let mut settings = Settings::of(elector.node.state());
-        if settings.policy.roles != self.settings.roles {
-            settings.policy.roles.clone_from(&self.settings.roles);
-            // If it is refused, the next look repeats it.
-            let _ = self.command(leader, Command::Apply(Box::new(settings)));
-        }
+        let roles = self.settings.roles.clone();
+        self.apply(|settings| settings.policy.roles = roles);
     }
 
     /// Compares the members that act in each role with the number of places.

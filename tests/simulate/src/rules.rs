@@ -27,7 +27,7 @@ rules! {
     W1 1 1, W2 1 1, W3 1 1, W4 1 1, W5 1 1,
     X1 1 1, X2 1 1, X3 1 0, X4 1 1, X5 1 0, X6 1 0,
     M1 1 1, M5 1 0, M6 1 0, H4 1 0, G3 1 0,
-    N1 0 1, N2 0 0, N3 1 0, N4 1 0, N8 1 0, N9 1 0,
+    N1 0 1, N2 0 0, N3 1 0, N4 1 0, N8 1 0, N9 1 0, N11 0 0,
 }
 
 #[derive(Clone, Debug)]
@@ -60,6 +60,7 @@ impl Exercised {
             Note::SteppedDown { reason: Reason::LeaseOver | Reason::NoLease, .. } => {
                 self.taken(Rule::L2);
             }
+            Note::SteppedDown { reason: Reason::GivesWay, .. } => self.taken(Rule::N11),
             Note::Promoting { .. } => {
                 for rule in [Rule::W1, Rule::W2, Rule::W3, Rule::W4, Rule::W5] {
                     self.taken(rule);

@@ -24,6 +24,7 @@ pub(crate) type Cluster = world::Cluster<Own, Event>;
 /// How long faults happen.
 const SAFETY: u64 = 60 * SECOND;
 const STREAM_WORLD: u64 = 1_000;
+const STREAM_APART: u64 = 3_000;
 
 /// The simulator's own events.
 #[derive(Clone, Copy)]
@@ -108,6 +109,8 @@ pub(crate) struct World {
     pub(crate) oracle: Oracle,
     pub(crate) inject: Injector,
     pub(crate) random: Random,
+    /// The random numbers for the last phase of a pair, if it has one.
+    apart: Option<Random>,
     pub(crate) faults: Faults,
     pub(crate) shell: Option<ShellMutant>,
     pub(crate) wiped: u64,
@@ -144,6 +147,7 @@ impl World {
             settings,
             inject: Injector::new(seed),
             random,
+            apart: (pair && broken.needs_lasting_cut()).then(|| Random::new(seed, STREAM_APART)),
             faults,
             shell: broken.shell(),
             wiped: 0,
@@ -182,6 +186,11 @@ impl World {
         self.oracle.end_of_safety(self.cluster.now);
         if self.oracle.violation.is_none() {
             self.heal();
+        }
+        if self.oracle.violation.is_none()
+            && let Some(mut random) = self.apart.take()
+        {
+            self.keep_apart(&mut random);
         }
     }
 

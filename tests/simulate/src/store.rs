@@ -151,11 +151,16 @@ impl World {
         }
         let all = self.inject.random(fault).chance(50);
         let count = self.cluster.hosts.len();
-        let hosts = (0..count).filter(|it| all || *it == host);
-        if let Some(store) = &mut self.cluster.store {
-            store.away.extend(hosts);
+        for host in (0..count).filter(|it| all || *it == host) {
+            self.lose_store(host);
         }
         self.after(lasts, Event::Undo(fault, host, host));
+    }
+
+    pub(crate) fn lose_store(&mut self, host: HostId) {
+        if let Some(store) = &mut self.cluster.store {
+            store.away.insert(host);
+        }
     }
 
     /// Every host reaches the store again.

@@ -86,3 +86,12 @@ fn a_store_that_breaks_its_word_gives_two_bosses() {
         assert!(gives_two(broken), "{} gives no two bosses", broken.name());
     }
 }
+
+#[test]
+fn a_leader_that_does_not_give_way_rightly_leaves_a_pair_without_a_boss() {
+    for mutant in [Mutant::N11KeepsTheRecord, Mutant::N11GivesWayAtOnce, Mutant::N11GivesWayOnce] {
+        let outcome = |seed| run(seed, faults_of(seed), Broken::Core(mutant), Tell::Nothing);
+        let found = (0..PAIRS).find_map(|number| outcome(pair(number)).violation);
+        assert!(found.is_some_and(|it| it.contains("while the link is cut")), "{}", mutant.name());
+    }
+}
