@@ -21,6 +21,9 @@ pub struct StoreStatus {
     /// Why the record has no vote for the node that answers; `None` if it has one.
     #[serde(default)]
     pub trouble: Option<String>,
+    /// Since when the requests of the node that answers fail, in seconds since 1970.
+    #[serde(default)]
+    pub failing_since_s: Option<u64>,
     /// The store has lost a write that it had confirmed.
     #[serde(default)]
     pub broke_its_word: bool,

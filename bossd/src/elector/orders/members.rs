@@ -164,7 +164,8 @@ pub(super) fn done(change: &MemberChange, before: &Members) -> (String, Option<S
             let text = if address.is_store() {
                 format!(
                     "{node} is the record at {address}, and gets its vote there when both servers have \
-                     used it for some seconds"
+                     used it for some seconds. Until then, neither may be lost. The address was not \
+                     tried: see `bossctl status`"
                 )
             } else {
                 format!(

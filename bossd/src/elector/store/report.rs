@@ -27,7 +27,7 @@ enum Change {
 
 impl LoggedState {
     pub(super) fn tell(&mut self, now: Moment, store: &NodeId, facts: &StoreFacts) {
-        let StoreFacts { view, unfit, cannot_write: _, checked_s: _, typical: _ } = facts;
+        let StoreFacts { view, unfit, .. } = facts;
         if let Some(why) = unfit.as_ref().filter(|_| self.unfit != *unfit) {
             error!(message_id = journal::STORE_UNFIT, "{store} cannot be a witness: {why}");
         }

@@ -20,6 +20,8 @@ pub(super) struct Seat {
     pub(super) trial: WriteTrial,
     /// The last answer showed no record that has a vote.
     pub(super) is_unborn: bool,
+    /// Since when each report has had a trouble, in seconds since 1970.
+    failing_since_s: Option<u64>,
     told: LoggedState,
 }
 
@@ -33,6 +35,7 @@ impl Seat {
             fitness: Fitness::new(),
             trial: WriteTrial::default(),
             is_unborn: false,
+            failing_since_s: None,
             told: LoggedState::default(),
         }
     }
@@ -108,7 +111,11 @@ impl Seat {
         view.trouble = trouble.or(view.trouble).or(refused).or_else(unknown);
         let unfit = self.fitness.unfit();
         let (checked_s, typical) = (self.fitness.checked_s(), self.fitness.typical());
-        let mut facts = StoreFacts { view, unfit, cannot_write, checked_s, typical };
+        let since = |_| self.failing_since_s.unwrap_or_else(clock::wall_s);
+        let failing_since_s = view.trouble.as_ref().map(since);
+        self.failing_since_s = failing_since_s;
+        let mut facts =
+            StoreFacts { view, unfit, cannot_write, failing_since_s, checked_s, typical };
         self.told.tell(now, &self.store, &facts);
         if self.proxy.is_none() && facts.unfit.is_none() && facts.view.trouble.is_none() {
             facts.view.trouble = Some("it is being checked before its first use".to_owned());

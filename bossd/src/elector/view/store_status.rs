@@ -15,6 +15,8 @@ pub struct StoreFacts {
     pub unfit: Option<String>,
     /// This server can only read it. The trouble in the view says why.
     pub cannot_write: bool,
+    /// When the trouble in the view began, in seconds since 1970.
+    pub failing_since_s: Option<u64>,
     /// When it was last tested, in seconds since 1970.
     pub checked_s: Option<u64>,
     /// How long a write usually took then.
@@ -54,7 +56,8 @@ pub(in crate::elector) fn is_read_by(node: &NodeId, state: &ClusterState) -> boo
 pub(super) fn complete(member: &mut Member, facts: Option<&StoreFacts>, snapshot: &Snapshot) {
     // It has none. The leader gets an answer about hooks from every voter.
     member.hooks_ok = None;
-    let Some(StoreFacts { view, unfit, cannot_write, checked_s, typical }) = facts else {
+    let Some(StoreFacts { view, unfit, cannot_write, failing_since_s, checked_s, typical }) = facts
+    else {
         member.store = Some(StoreStatus::default());
         return;
     };
@@ -88,6 +91,7 @@ pub(super) fn complete(member: &mut Member, facts: Option<&StoreFacts>, snapshot
         took_ms: took.map(Span::as_millis),
         longest_ms: view.answered.map(|_| view.longest.as_millis()),
         checked_s: *checked_s,
+        failing_since_s: failing_since_s.filter(|_| !votes && unfit.is_none()),
         trouble,
         broke_its_word: view.broke_its_word,
         promise: view.promise.as_ref().map(|(to, renewed)| StorePromise {
@@ -155,6 +159,7 @@ mod tests {
             view,
             unfit: None,
             cannot_write: false,
+            failing_since_s: None,
             checked_s: Some(1_790_000_000),
             typical: None,
         }
@@ -179,12 +184,14 @@ mod tests {
         assert!(!store(&with_store(Some(late), true)).votes_now());
         // One failure is repeated at once.
         let mut once = facts();
-        once.view.trouble = Some("503".to_owned());
+        (once.view.trouble, once.failing_since_s) = (Some("503".to_owned()), Some(1_790_000_000));
         let status = with_store(Some(once.clone()), true);
-        assert_eq!(store(&status).store.as_ref().and_then(|it| it.trouble.clone()), None);
+        let shown = store(&status).store.clone().expect("a store");
+        assert_eq!((shown.trouble, shown.failing_since_s), (None, None));
         let status = with_store(Some(once), false);
         assert!(!store(&status).connected);
-        assert!(reasons(&status).contains("beta cannot use gamma: 503"), "{}", reasons(&status));
+        let wanted = "beta cannot use gamma: since 2026-09-21 14:13:20 UTC, 503";
+        assert!(reasons(&status).contains(wanted), "{}", reasons(&status));
     }
 
     #[test]

@@ -225,8 +225,9 @@ fn credentials_that_would_prevent_a_failover_are_noticed_at_once() {
 
     with_credentials(&bed, &format!("aws_access_key_id = {READER}\naws_secret_access_key = x\n"));
     assert!(reload(&bed, follower).taken);
-    let alarm = format!("{} cannot use {TIE}: a write fails", bed.node(follower).name);
-    let has_alarm = |status: &Status| status.posture.reasons.iter().any(|it| it.contains(&alarm));
+    let alarm = format!("{} cannot use {TIE}: since 2", bed.node(follower).name);
+    let is_alarm = |text: &String| text.contains(&alarm) && text.contains(" UTC, a write fails");
+    let has_alarm = |status: &Status| status.posture.reasons.iter().any(is_alarm);
     all_say(&mut bed, "that the follower cannot write", has_alarm);
     restart(&mut bed, follower);
     all_say(&mut bed, "the same after a restart", has_alarm);

@@ -50,6 +50,21 @@ fn a_store_is_used_only_while_its_last_check_has_succeeded() {
 }
 
 #[test]
+fn a_trouble_keeps_the_time_of_its_beginning_until_it_ends() {
+    let mut seat = seat();
+    let since = |seat: &mut Seat, trouble: Option<&str>| {
+        seat.report(clock::now(), trouble.map(str::to_owned)).failing_since_s
+    };
+    assert_eq!(since(&mut seat, None), None, "the first check is no failure");
+    let before = clock::wall_s();
+    assert!(since(&mut seat, Some("403")) >= Some(before));
+    seat.failing_since_s = Some(7);
+    assert_eq!(since(&mut seat, Some("503")), Some(7));
+    assert_eq!(since(&mut seat, None), None);
+    assert!(since(&mut seat, Some("403")) >= Some(before));
+}
+
+#[test]
 fn only_a_record_that_knows_itself_keeps_the_servers_from_founding_a_cluster() {
     let (mut node, mut seat) = (beta(), seat());
     let state = snapshot().state;

@@ -5,6 +5,7 @@ use control::model::Level::{Degraded, Safe, Unsafe};
 use control::model::{Level, Member, Status};
 use election::Span;
 
+use crate::clock::utc;
 use crate::config::LONGEST_LEASE;
 use crate::elector::view::store_status::{lease_for, of};
 
@@ -26,7 +27,8 @@ pub(super) fn unusable(status: &Status) -> Option<(Level, String)> {
     let effect = other_server(status)
         .map(|other| format!("; if {other} is lost, {node} cannot be boss"))
         .unwrap_or_default();
-    Some((Degraded, format!("{}{trouble}{effect}", cannot_use(node, tie))))
+    let since = store.failing_since_s.map(|at| format!("since {}, ", utc(at))).unwrap_or_default();
+    Some((Degraded, format!("{}{since}{trouble}{effect}", cannot_use(node, tie))))
 }
 
 /// Returns the beginning of an alarm. The other server recognises the alarm by it, so it must stay the
