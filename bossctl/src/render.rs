@@ -35,12 +35,12 @@ pub use page::{for_programs, plain};
 pub use preview::{candidates, preview};
 pub use reload_result::{problems, reload};
 pub use selection::Selection;
-pub(crate) use selection::has_trouble;
+pub(crate) use selection::{has_trouble, urgency};
 pub use tasks::tasks;
 pub use tokens::{created_token, tokens};
 
 /// With more members than this, observers are only counted, so that the other members stay visible.
-const ROWS: usize = 16;
+pub(crate) const ROWS: usize = 16;
 /// The number of observers with a problem that are named.
 const NAMED: usize = 5;
 /// The number of past epochs that are shown.
@@ -223,8 +223,10 @@ fn table(status: &Status, page: &mut Page) {
 
 /// Returns the names of some members with a problem, and whether there are more.
 fn first_in_trouble<'s>(members: &[&'s Member]) -> (Vec<&'s str>, bool) {
-    let troubled = members.iter().filter(|member| has_trouble(member));
-    let mut names: Vec<_> = troubled.map(|member| member.name.as_str()).take(NAMED + 1).collect();
+    let mut troubled: Vec<_> = members.iter().filter(|member| has_trouble(member)).collect();
+    troubled.sort_by_key(|member| urgency(member));
+    let mut names: Vec<_> =
+        troubled.iter().map(|member| member.name.as_str()).take(NAMED + 1).collect();
     let more = names.len() > NAMED;
     names.truncate(NAMED);
     (names, more)

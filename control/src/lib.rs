@@ -9,6 +9,7 @@
 //! - [`comparison`]: what `apply` would change
 //! - [`member_change`]: a change of one member
 //! - [`message`]: messages of operators to all members
+//! - [`names`]: lists of names in a sentence
 //! - [`report`]: the document of `config check`
 //! - [`schema`]: descriptions of these documents
 //! - [`task`]: the tasks of a node
@@ -26,6 +27,7 @@ pub mod joining;
 pub mod member_change;
 pub mod message;
 pub mod model;
+pub mod names;
 pub mod preview;
 mod refusal;
 pub mod reload;

@@ -18,7 +18,7 @@ use crate::message::Message;
 pub use discovery::Discovery;
 pub use health::{Check, CheckState, VirtualAddress};
 pub use member::{Drained, HeldOff, JoinCandidate, Kind, Member, MemberCertificate, Presence};
-pub use observers::{AttachedAt, Observers, TroubledObserver};
+pub use observers::{AttachedAt, GoneObserver, Observers, TroubledObserver};
 pub use role::{MemberRole, Role};
 pub use store::{StorePromise, StoreStatus};
 pub use this_node::{Certificate, DemoteTime, Phase, Pids, Standing, StateVersion, ThisNode};
@@ -229,8 +229,11 @@ impl Status {
         if self.observers.names.iter().any(|observer| observer == name) {
             return format!("{name} is an attached observer and no member: run this command there");
         }
+        if self.observers.gone.iter().any(|observer| observer.name == name) {
+            return format!("{name} was an attached observer, and is gone: see its own log");
+        }
         let known: Vec<_> = self.members.iter().map(|member| member.name.as_str()).collect();
-        format!("no member is called {name}; there are {}", known.join(", "))
+        format!("no member is called {name}; there are {}", crate::names::first_few(&known))
     }
 }
 

@@ -1,5 +1,8 @@
 //! Formats a preview: the expected result of a change, and which nodes could be boss.
 
+use std::collections::BTreeMap;
+
+use control::names::NAMED;
 use control::preview::{Candidate, Preview};
 
 use super::page::Page;
@@ -22,8 +25,18 @@ pub fn preview(preview: &Preview) -> String {
 /// Formats the nodes that could be boss, and the reason for each that could not.
 pub fn candidates(preview: &Preview) -> String {
     let mut page = Page::new(false);
+    let mut with_reason = BTreeMap::<_, Vec<_>>::new();
+    for candidate in &preview.candidates {
+        with_reason.entry(&candidate.why_not).or_default().push(&candidate.node);
+    }
     for Candidate { node, fit: _, why_not } in &preview.candidates {
+        let alike = &with_reason[why_not];
         let could = match why_not {
+            // Observers can be hundreds.
+            Some(_) if alike.len() > NAMED && alike[0] != node => continue,
+            Some(why) if alike.len() > NAMED => {
+                format!("could not be boss: {why}; the same holds for {} more", alike.len() - 1)
+            }
             None if preview.successor.as_ref() == Some(node) => "would take over".to_owned(),
             None => "could be boss".to_owned(),
             Some(why) => format!("could not be boss: {why}"),
@@ -48,6 +61,20 @@ mod tests {
         let text = preview(&golden());
         assert_eq!(text, include_str!("../../tests/preview.txt"));
         assert!(text.lines().all(|line| line.chars().count() <= COLUMNS));
+    }
+
+    #[test]
+    fn hundreds_with_the_same_reason_have_one_line() {
+        let mut many = golden();
+        let why_not = Some("it is an observer".to_owned());
+        let observer = |number| Candidate {
+            node: format!("db-{number}"),
+            fit: false,
+            why_not: why_not.clone(),
+        };
+        many.candidates.extend((0..297).map(observer));
+        let more = "  db-0 could not be boss: it is an observer; the same holds for 296 more\n";
+        assert_eq!(candidates(&many), candidates(&golden()) + more);
     }
 
     #[test]

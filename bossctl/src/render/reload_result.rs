@@ -3,6 +3,7 @@
 
 use std::fmt::Write;
 
+use control::names::NAMED;
 use control::reload::{Change, Effect, ReloadOutcome};
 
 use super::page::plain;
@@ -19,7 +20,11 @@ pub fn reload(reload: &ReloadOutcome) -> String {
     }
     part(&mut text, "applied", of(Effect::Taken));
     part(&mut text, "needs a restart", of(Effect::Restart));
-    part(&mut text, "differs from the cluster", of(Effect::Cluster));
+    // An old file can lack hundreds of members.
+    part(&mut text, "differs from the cluster", of(Effect::Cluster).take(NAMED));
+    if let more @ 1.. = of(Effect::Cluster).skip(NAMED).count() {
+        let _ = writeln!(text, "  and {more} more: `bossctl apply --dry-run` lists them");
+    }
     for note in notes {
         let _ = writeln!(text, "note: {}", plain(note));
     }
@@ -65,6 +70,21 @@ mod tests {
         let nothing =
             ReloadOutcome { node: "beta".to_owned(), taken: true, ..ReloadOutcome::default() };
         assert_eq!(reload(&nothing), "beta: reloaded, without any changes\n");
+    }
+
+    #[test]
+    fn hundreds_of_differences_from_the_cluster_are_counted() {
+        let change = |number| Change {
+            key: format!("member.db-{number}"),
+            old: None,
+            new: None,
+            effect: Effect::Cluster,
+            why: None,
+        };
+        let changes = (0..297).map(change).collect();
+        let text = reload(&ReloadOutcome { changes, ..ReloadOutcome::default() });
+        assert_eq!(text.lines().count(), NAMED + 3, "{text}");
+        assert!(text.contains("and 289 more"), "{text}");
     }
 
     #[test]

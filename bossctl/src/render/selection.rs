@@ -3,10 +3,9 @@
 
 use std::collections::BTreeSet;
 
-use control::model::{CheckState, Kind, Member, Observers, Status};
+use control::model::{CheckState, Kind, Member, Observers, Presence, Status};
 
-/// In a longer list, those with a problem come first.
-const ROWS: usize = 16;
+use super::ROWS;
 
 /// Which members and observers to list. The default lists them all.
 #[derive(Clone, Copy, Debug, Default)]
@@ -23,31 +22,30 @@ impl Selection<'_> {
         self.names.is_empty() && self.kind.is_none() && !self.trouble
     }
 
-    /// Returns the selected members in the order in which they joined.
+    /// Returns the selected members in the order in which they joined. In a long list, those with a problem
+    /// come first.
     pub fn members<'s>(&self, status: &'s Status) -> Vec<&'s Member> {
         let fits = |member: &&Member| {
             self.fits(&member.name, member.kind) && (!self.trouble || has_trouble(member))
         };
         let mut members: Vec<_> = status.members.iter().filter(fits).collect();
         if members.len() > ROWS {
-            members.sort_by_key(|member| !has_trouble(member));
+            members.sort_by_key(|member| urgency(member));
         }
         members
     }
 
-    /// Returns the names of the selected observers that are not members, each with its problem. Those
-    /// with a problem come first.
-    pub(super) fn observers<'s>(
-        &self,
-        observers: &'s Observers,
-    ) -> Vec<(&'s str, Option<&'s str>)> {
-        let troubled = observers.troubled.iter();
-        let troubled = troubled.map(|it| (it.name.as_str(), Some(it.text.as_str())));
-        let known: BTreeSet<_> = observers.troubled.iter().map(|it| it.name.as_str()).collect();
-        let names = observers.names.iter().map(String::as_str);
-        let others = names.filter(|name| !self.trouble && !known.contains(name));
-        let all = troubled.chain(others.map(|name| (name, None)));
-        all.filter(|(name, _)| self.fits(name, Kind::Observer)).collect()
+    /// Returns the lists of the observers that are not members, with only the selected ones. In them, `names`
+    /// has only those without a problem.
+    pub(crate) fn observers(&self, all: &Observers) -> Observers {
+        let fits = |name: &str| self.fits(name, Kind::Observer);
+        let notable: BTreeSet<_> = all.to_look_at().into_iter().collect();
+        let mut some = all.clone();
+        some.troubled.retain(|it| fits(&it.name));
+        some.also_troubled.retain(|name| fits(name));
+        some.gone.retain(|it| fits(&it.name));
+        some.names.retain(|name| !self.trouble && fits(name) && !notable.contains(name.as_str()));
+        some
     }
 
     fn fits(&self, name: &str, kind: Kind) -> bool {
@@ -63,6 +61,19 @@ pub(crate) fn has_trouble(member: &Member) -> bool {
         || member.hooks_ok == Some(false)
         || member.held_off.as_ref().is_some_and(|held_off| !held_off.only_if_lost)
         || member.checks.iter().any(|check| check.state == CheckState::Failing)
+}
+
+/// Returns a key that puts the members first that need an operator most. One that was stopped, or has
+/// never run, is less of a surprise.
+pub(crate) fn urgency(member: &Member) -> u8 {
+    match (has_trouble(member), member.connected) {
+        (false, _) => 4,
+        (true, _) if member.voter => 0,
+        (true, true) => 1,
+        (true, false) if member.presence == Some(Presence::Left) => 3,
+        (true, false) if member.incarnation.is_none() && member.last_seen_ms.is_none() => 3,
+        (true, false) => 2,
+    }
 }
 
 /// Returns whether the name has this pattern. A `*` stands for any text, also for none.
@@ -81,8 +92,6 @@ fn matches(pattern: &str, name: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use control::model::TroubledObserver;
-
     use super::*;
 
     fn three_nodes() -> Status {
@@ -140,23 +149,5 @@ mod tests {
         assert!(troubled.iter().all(|member| has_trouble(member)));
         let place = all.iter().position(|member| member.name == "observer-700").expect("listed");
         assert!(place < status.members.iter().filter(|member| has_trouble(member)).count());
-    }
-
-    #[test]
-    fn attached_observers_are_selected_too() {
-        let observers = Observers {
-            attached: 3,
-            in_trouble: 1,
-            at: Vec::new(),
-            troubled: vec![TroubledObserver { name: "w-2".to_owned(), text: "full".to_owned() }],
-            names: ["w-1", "w-2", "x-3"].map(str::to_owned).to_vec(),
-        };
-        let names = ["w-*".to_owned()];
-        let some = Selection { names: &names, ..Selection::default() };
-        assert_eq!(some.observers(&observers), [("w-2", Some("full")), ("w-1", None)]);
-        let trouble = Selection { trouble: true, ..Selection::default() };
-        assert_eq!(trouble.observers(&observers), [("w-2", Some("full"))]);
-        let voters = Selection { kind: Some(Kind::Voter), ..Selection::default() };
-        assert!(voters.observers(&observers).is_empty());
     }
 }

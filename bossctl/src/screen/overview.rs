@@ -1,7 +1,8 @@
 //! The top of the screen: whether the cluster is safe and why not, the boss, what would happen if
 //! the boss failed, and the members.
 
-use control::model::{Boss, Level, Phase, Status};
+use control::model::{Boss, Kind, Level, Phase, Status};
+use control::names::first_few;
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 use ratatui::text::{Line, Span};
@@ -9,7 +10,7 @@ use ratatui::text::{Line, Span};
 use super::members::{self, Row};
 use super::paint::Paint;
 use super::text::{fit, flow, fold, put, shorten};
-use crate::render::{phase_name, plain};
+use crate::render::{ROWS as MANY, has_trouble, phase_name, plain};
 
 /// The cluster as one node sees it.
 #[derive(Clone, Debug)]
@@ -38,14 +39,7 @@ impl Overview {
             facts.push("PAUSED".to_owned());
         }
         facts.push(format!("votes {} of {}", status.quorum.connected, status.quorum.voters));
-        if status.observers.attached > 0 {
-            let observers = &status.observers;
-            let trouble = match observers.in_trouble {
-                0 => String::new(),
-                many => format!(", {many} with a problem"),
-            };
-            facts.push(format!("{} observers attached{trouble}", observers.attached));
-        }
+        facts.extend(observers(status));
         facts.push(format!("as {} sees it", status.node));
         let rows = status.members.iter().map(|member| members::row(status, member));
         Self {
@@ -138,6 +132,20 @@ impl Overview {
         shorten(&mut lines, most, width);
         lines
     }
+}
+
+/// Returns the sums of many observers, and the attached ones that need a look. These have no rows.
+fn observers(status: &Status) -> Vec<String> {
+    let mut facts = Vec::new();
+    if status.members.len() > MANY {
+        let listed = || status.members.iter().filter(|member| member.kind == Kind::Observer);
+        let troubled = listed().filter(|member| has_trouble(member)).count();
+        facts.push(format!("{} observers, {troubled} with a problem", listed().count()));
+    }
+    facts.extend(status.observers.sums());
+    let notable = status.observers.to_look_at();
+    facts.extend((!notable.is_empty()).then(|| format!("look at {}", first_few(&notable))));
+    facts
 }
 
 fn boss(status: &Status, since: Option<&str>) -> String {

@@ -15,6 +15,8 @@ pub(super) enum Key {
     Move,
     /// Drain the chosen member, or undrain it.
     Drain,
+    /// Type a part of the names of the observers that are shown.
+    Filter,
     Yes,
     No,
     Help,
@@ -41,6 +43,7 @@ pub(super) fn read(press: Press) -> Option<Key> {
         b'1'..=b'9' => Key::Choose(usize::from(letter - b'1')),
         b'm' => Key::Move,
         b'd' => Key::Drain,
+        b'/' => Key::Filter,
         b'y' => Key::Yes,
         b'n' => Key::No,
         b'?' | b'h' => Key::Help,
@@ -68,6 +71,7 @@ pub(super) fn sentences() -> Vec<String> {
         "m  moves the boss to the chosen member",
         "d  drains the chosen member, or undrains it",
         "   Both first show what would happen. Only y then does it.",
+        "/  shows only observers with the text that follows in their name, until Esc",
         "?  shows or hides this help",
         "q  quits; the cluster is not changed",
         "",

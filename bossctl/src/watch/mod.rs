@@ -6,6 +6,7 @@ mod changes;
 mod desk;
 mod details;
 mod feeds;
+mod filter;
 mod keys;
 mod order;
 mod situation;
@@ -28,6 +29,7 @@ use crate::screen::view::Sheet;
 use crate::verbs::status::understood;
 use desk::Desk;
 use feeds::{Feeds, Heard};
+use filter::Filter;
 use keys::Key;
 use order::Order;
 use view::{Picture, listed};
@@ -49,6 +51,7 @@ pub fn watch(socket: &Path) -> Result<Exit, Failure> {
         chosen: status.node.clone(),
         feeds: Feeds::start(socket, status),
         desk: Desk::new(socket),
+        filter: Filter::default(),
         help: false,
         scrolled: 0,
     };
@@ -64,6 +67,7 @@ struct Live {
     chosen: String,
     feeds: Feeds,
     desk: Desk,
+    filter: Filter,
     help: bool,
     /// How far the help or the question is scrolled.
     scrolled: usize,
@@ -77,7 +81,8 @@ impl Live {
             let heard = self.feeds.heard();
             self.desk.listen();
             self.draw(&heard, paint, &mut canvas)?;
-            match keyboard.wait(DRAW_EVERY_MS)?.and_then(keys::read) {
+            let press = keyboard.wait(DRAW_EVERY_MS)?.and_then(|press| self.filter.take(press));
+            match press.and_then(keys::read) {
                 None => {}
                 Some(Key::Redraw) => canvas = Canvas::new()?,
                 Some(Key::Suspend) => {
@@ -94,8 +99,9 @@ impl Live {
     }
 
     fn draw(&self, heard: &Heard, paint: Paint, canvas: &mut Canvas) -> Result<(), Broken> {
-        let (chosen, sheet, said) = (&self.chosen, self.sheet(), self.desk.said());
-        let picture = Picture { now_s: now_s(), heard, chosen, sheet, said };
+        let (chosen, filter, sheet) = (&self.chosen, &self.filter, self.sheet());
+        let said = self.desk.said();
+        let picture = Picture { now_s: now_s(), heard, chosen, filter, sheet, said };
         canvas.draw(|buffer| view::draw(&picture, paint, buffer))
     }
 
@@ -125,7 +131,7 @@ impl Live {
 
     fn press(&mut self, key: Key, status: &Status) {
         self.scrolled = 0;
-        let (members, at) = listed(status, &self.chosen);
+        let (members, at) = listed(status, &self.chosen, &self.filter);
         let Some(member) = members.get(at) else { return };
         let (node, all) = (member.name.clone(), members.len());
         let choose = match key {
@@ -143,6 +149,8 @@ impl Live {
                 self.desk.ask(Order::Undrain { node }, status);
             }
             Key::Drain => self.desk.ask(Order::Drain { node }, status),
+            Key::Filter => self.filter.begin(),
+            Key::No => self.filter = Filter::default(),
             Key::Help => self.help = true,
             _ => {}
         }

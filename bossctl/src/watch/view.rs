@@ -10,8 +10,9 @@ use ratatui::text::Line;
 use super::changes::{Change, changes};
 use super::details::{Detail, details};
 use super::feeds::Heard;
+use super::filter::Filter;
 use super::keys;
-use crate::render::has_trouble;
+use crate::render::urgency;
 use crate::screen::members;
 use crate::screen::overview::Overview;
 use crate::screen::paint::Paint;
@@ -24,6 +25,7 @@ pub(super) struct Picture<'a> {
     pub(super) heard: &'a Heard,
     /// The name of the chosen member.
     pub(super) chosen: &'a str,
+    pub(super) filter: &'a Filter,
     pub(super) sheet: Option<Sheet>,
     /// The result of the latest key.
     pub(super) said: &'a str,
@@ -34,6 +36,11 @@ pub(super) fn draw(picture: &Picture<'_>, paint: Paint, buffer: &mut Buffer) {
     let width = usize::from(buffer.area.width);
     let mut said = fold(picture.said, width, width);
     shorten(&mut said, SAID, width);
+    if let Some(filter) = picture.filter.line(&picture.heard.status.observers) {
+        let mut lines = fold(&filter, width, width);
+        shorten(&mut lines, SAID, width);
+        said.extend(lines);
+    }
     let (sheet, keys) = (picture.sheet.as_ref(), keys::legend(width));
     let view = View { overview: &overview(picture), sheet, panels: PANELS, keys, said };
     let area = view.draw(paint, buffer);
@@ -61,12 +68,15 @@ fn panels(picture: &Picture<'_>, paint: Paint, area: Rect, buffer: &mut Buffer) 
 
 /// Returns the members in the order of the table, and the index of the chosen one. Observers come
 /// last, because there can be many, and of these the ones with a problem first.
-pub(super) fn listed<'a>(status: &'a Status, chosen: &str) -> (Vec<&'a Member>, usize) {
-    let mut members: Vec<_> = status.members.iter().collect();
+pub(super) fn listed<'a>(
+    status: &'a Status,
+    chosen: &str,
+    filter: &Filter,
+) -> (Vec<&'a Member>, usize) {
+    let mut members: Vec<_> = status.members.iter().filter(|it| filter.shows(it)).collect();
     members.sort_by_key(|member| match member.kind {
         Kind::Voter | Kind::Witness => 0,
-        Kind::Observer if has_trouble(member) => 1,
-        Kind::Observer => 2,
+        Kind::Observer => 1 + urgency(member),
     });
     let at = members.iter().position(|member| member.name == chosen);
     (members, at.unwrap_or(0))
@@ -78,7 +88,7 @@ fn overview(picture: &Picture<'_>) -> Overview {
     let entries = history.iter().flat_map(|history| &history.entries);
     let entry = entries.filter(|entry| entry.from_start).find(|it| Some(it.epoch) == epoch);
     let since = entry.and_then(|entry| entry.seen_s).map(|at_s| time(at_s, picture.now_s));
-    let (members, chosen) = listed(status, picture.chosen);
+    let (members, chosen) = listed(status, picture.chosen, picture.filter);
     let mut overview = Overview {
         now: time(picture.now_s, picture.now_s),
         if_lost: if_lost.clone(),
@@ -148,7 +158,7 @@ impl Panel {
 /// Returns all about the chosen member.
 fn about(picture: &Picture<'_>, paint: Paint) -> Panel {
     let Heard { status, tasks, .. } = picture.heard;
-    let (members, chosen) = listed(status, picture.chosen);
+    let (members, chosen) = listed(status, picture.chosen, picture.filter);
     let Some(member) = members.get(chosen) else {
         return Panel { heading: "no members".to_owned(), texts: Vec::new() };
     };

@@ -15,6 +15,41 @@ pub struct Observers {
     pub troubled: Vec<TroubledObserver>,
     /// Their names. With very many, some are missing.
     pub names: Vec<String>,
+    /// The names of those with a problem that are not in `troubled`.
+    #[serde(default)]
+    pub also_troubled: Vec<String>,
+    /// Those that were attached within the last hour, and are not now.
+    #[serde(default)]
+    pub gone: Vec<GoneObserver>,
+}
+
+impl Observers {
+    /// Returns their sums in words, or `None` without any observer.
+    pub fn sums(&self) -> Option<String> {
+        let plural = if self.attached == 1 { "" } else { "s" };
+        let mut parts = vec![format!("{} attached observer{plural}", self.attached)];
+        if self.in_trouble > 0 {
+            parts.push(format!("{} of them with a problem", self.in_trouble));
+        }
+        if !self.gone.is_empty() {
+            parts.push(format!("{} gone within the last hour", self.gone.len()));
+        }
+        (self.attached > 0 || !self.gone.is_empty()).then(|| parts.join(", "))
+    }
+
+    /// Returns the names of those that have a problem or are gone.
+    pub fn to_look_at(&self) -> Vec<&str> {
+        let troubled = self.troubled.iter().map(|it| &it.name).chain(&self.also_troubled);
+        troubled.chain(self.gone.iter().map(|it| &it.name)).map(String::as_str).collect()
+    }
+}
+
+/// An observer that was stopped, has died or is cut off.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GoneObserver {
+    pub name: String,
+    /// When its connection ended, in seconds since 1970.
+    pub since_s: u64,
 }
 
 /// The number of observers at one member.
@@ -30,4 +65,12 @@ pub struct TroubledObserver {
     pub name: String,
     /// The problem and its remedy.
     pub text: String,
+}
+
+impl TroubledObserver {
+    /// Returns the text for a place that has the name already.
+    pub fn problem(&self) -> &str {
+        let rest = self.text.strip_prefix(&self.name).and_then(|rest| rest.strip_prefix(": "));
+        rest.unwrap_or(&self.text)
+    }
 }

@@ -8,6 +8,7 @@ use crate::simulation::World;
 
 pub(crate) type Host = world::Host<Own>;
 
+#[expect(clippy::struct_excessive_bools, reason = "each is a fact of its own")]
 pub(crate) struct Own {
     /// The previous generation of the state, which is kept but never used (PROTOCOL.md 8).
     pub(crate) previous: HardState,

@@ -51,7 +51,14 @@ fn drawn(picture: &Picture<'_>, colour: bool, width: u16, height: u16) -> Buffer
 
 fn picture(heard: &Heard) -> Picture<'_> {
     let said = "14:16:30 beta is in service again";
-    Picture { now_s: NOW_S, heard, chosen: "beta", sheet: None, said }
+    Picture {
+        now_s: NOW_S,
+        heard,
+        chosen: "beta",
+        filter: Box::leak(Box::default()),
+        sheet: None,
+        said,
+    }
 }
 
 #[track_caller]
@@ -161,7 +168,7 @@ fn a_boss_that_does_not_act_yet_is_no_boss() {
 fn a_chosen_member_that_is_gone_is_replaced_by_the_first() {
     let heard = heard();
     let names = |chosen| {
-        let (members, at) = listed(&heard.status, chosen);
+        let (members, at) = listed(&heard.status, chosen, &Filter::default());
         (members[at].name.clone(), members.len())
     };
     assert_eq!(names("gamma"), ("gamma".to_owned(), 3));

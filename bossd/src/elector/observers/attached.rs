@@ -2,21 +2,32 @@
 //! tell each other in their reports of health ([`crate::elector::peers::health`]). The election's thread
 //! passes these bytes on and does not read them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use control::model::{AttachedAt, Observers, TroubledObserver};
+use control::model::{AttachedAt, GoneObserver, Observers, TroubledObserver};
+use election::{Extensions, Moment, Span};
 use serde::{Deserialize, Serialize};
 
+use super::relay::MOST;
 use super::wire::{Report, cut_trouble};
+use crate::clock;
 use crate::state::SchemaError;
-use crate::state::extensions::{decode, to_bytes};
+use crate::state::extensions::{decode, encode, from_bytes, to_bytes};
 
 /// The longest list of names, in bytes, so that it fits into a report of health. More observers are only
 /// counted.
 const LONGEST_NAMES: usize = 16 * 1024;
-/// The number of observers whose problems a member tells. The sum is right with more.
+/// The number of observers whose problems a member tells. Of the others it tells the names.
 const MOST_TROUBLED: usize = 16;
+/// The most bytes of a time in the list.
+const LONGEST_TIME: usize = 10;
+/// An observer that has only moved is in the list of its next member within this time.
+const MOVES_WITHIN: Span = Span::from_secs(10);
+/// How long an observer counts as gone. It may have been switched off for good.
+const REMEMBERED: Span = Span::from_secs(3_600);
+/// The extension of the list that has its [`More`].
+const MORE: u16 = 1;
 const SHARED: &str = "several servers have this name: give each its own name and certificate";
 
 /// The observers of one member. Only those count for which it is the first choice, so that the sum over
@@ -27,12 +38,32 @@ pub struct ObserverList {
     pub in_trouble: u32,
     /// The names of some of them, with their problems.
     pub troubled: Vec<(String, String)>,
+    /// Those with a problem come first.
     pub names: Vec<String>,
+    #[serde(skip)]
+    more: More,
+}
+
+/// What earlier versions do not tell.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+struct More {
+    /// How many of the first names are those of observers with a problem.
+    troubled_names: usize,
+    /// The observers whose connection has ended, with the time in seconds since 1970.
+    gone: Vec<(String, u64)>,
 }
 
 impl ObserverList {
     pub fn of_bytes(bytes: &[u8]) -> Result<Self, SchemaError> {
-        decode(bytes).map(|(list, _)| list)
+        let (list, extensions): (Self, _) = decode(bytes)?;
+        let more = extensions.get(&MORE).map(|more| from_bytes(more)).transpose()?;
+        Ok(Self { more: more.unwrap_or_default(), ..list })
+    }
+
+    /// Returns `None` if there is nothing to tell.
+    fn to_bytes(&self) -> Option<Arc<[u8]>> {
+        let extensions = Extensions::from([(MORE, to_bytes(&self.more))]);
+        (*self != Self::default()).then(|| encode(self, &extensions).into())
     }
 }
 
@@ -55,8 +86,18 @@ struct Present {
     /// By name, the open connections, the newest one last. The connection of a host that has rebooted stays
     /// open for a while.
     observers: BTreeMap<String, Vec<ObserverConnection>>,
+    /// Those that were counted here, and have no connection any more.
+    gone: BTreeMap<String, Gone>,
     connections: u64,
     has_changed: bool,
+}
+
+#[derive(Debug)]
+struct Gone {
+    at: Moment,
+    /// The same in seconds since 1970.
+    at_s: u64,
+    is_told: bool,
 }
 
 #[derive(Debug)]
@@ -72,6 +113,7 @@ impl Attached {
         let mut present = lock(&self.present);
         present.connections += 1;
         let number = present.connections;
+        present.gone.remove(name);
         let open = present.observers.entry(name.to_owned()).or_default();
         open.reserve_exact(1);
         open.push(ObserverConnection { number, incarnation, report: shortened(report) });
@@ -83,32 +125,33 @@ impl Attached {
     pub fn set(&self, name: &str, connection: u64, report: Option<Report>) {
         let mut present = lock(&self.present);
         let Some(open) = present.observers.get_mut(name) else { return };
+        let was_counted = open.last().is_some_and(|newest| newest.report.is_first);
         match (open.iter_mut().find(|it| it.number == connection), report) {
             (Some(known), Some(report)) => known.report = shortened(report),
             _ => open.retain(|it| it.number != connection),
         }
         if open.is_empty() {
             present.observers.remove(name);
+            if was_counted && present.gone.len() < MOST {
+                let gone = Gone { at: clock::now(), at_s: clock::wall_s(), is_told: false };
+                present.gone.insert(name.to_owned(), gone);
+            }
         }
         present.has_changed = true;
     }
 
-    /// Updates what others see, if something has changed. Returns the number of observers before and
-    /// after that.
-    pub fn tell(&self) -> Option<(u32, u32)> {
+    /// Updates what others see, if something has changed.
+    pub fn tell(&self, now: Moment) {
         let list = {
             let mut present = lock(&self.present);
+            present.age(now);
             if !std::mem::take(&mut present.has_changed) {
-                return None;
+                return;
             }
             present.list()
         };
-        let after = list.attached;
-        let bytes = (after > 0).then(|| Arc::from(to_bytes(&list)));
-        let mut told = lock(&self.told);
-        let before = told.list.attached;
-        *told = PublishedList { list: Arc::new(list), bytes };
-        Some((before, after))
+        let bytes = list.to_bytes();
+        *lock(&self.told) = PublishedList { list: Arc::new(list), bytes };
     }
 
     pub fn told(&self) -> PublishedList {
@@ -117,26 +160,47 @@ impl Attached {
 }
 
 impl Present {
+    /// Begins and ends the time in which those that are gone are told.
+    fn age(&mut self, now: Moment) {
+        let has_changed = &mut self.has_changed;
+        self.gone.retain(|_, gone| {
+            let is_told = gone.at.plus(MOVES_WITHIN).over_when_either(now);
+            let is_kept = !gone.at.plus(REMEMBERED).over_when_either(now);
+            *has_changed |= !is_kept || is_told != gone.is_told;
+            gone.is_told = is_told;
+            is_kept
+        });
+    }
+
     fn list(&self) -> ObserverList {
-        let mut list = ObserverList::default();
-        let mut room = LONGEST_NAMES;
+        let (mut list, mut others) = (ObserverList::default(), Vec::new());
+        let mut names = Vec::new();
         for (name, open) in &self.observers {
             let Some(newest) = open.last().filter(|it| it.report.is_first) else { continue };
             list.attached += 1;
             let is_shared = open.iter().any(|it| it.incarnation != newest.incarnation);
-            if let Some(trouble) = is_shared.then_some(SHARED).or(newest.report.trouble.as_deref())
-            {
-                list.in_trouble += 1;
-                if list.troubled.len() < MOST_TROUBLED {
-                    list.troubled.push((name.clone(), trouble.to_owned()));
-                }
-            }
-            // The length precedes the name.
-            room = room.saturating_sub(name.len() + 1);
-            if room > 0 {
-                list.names.push(name.clone());
+            let trouble = is_shared.then_some(SHARED).or(newest.report.trouble.as_deref());
+            let Some(trouble) = trouble else {
+                others.push(name);
+                continue;
+            };
+            list.in_trouble += 1;
+            names.push(name);
+            if list.troubled.len() < MOST_TROUBLED {
+                list.troubled.push((name.clone(), trouble.to_owned()));
             }
         }
+        let mut room = LONGEST_NAMES;
+        // The length precedes the name.
+        let mut fits = |name: &str, more: usize| {
+            room = room.saturating_sub(name.len() + 1 + more);
+            room > 0
+        };
+        let troubled = names.len();
+        list.names = names.into_iter().chain(others).filter(|it| fits(it, 0)).cloned().collect();
+        list.more.troubled_names = troubled.min(list.names.len());
+        let gone = self.gone.iter().filter(|(name, gone)| gone.is_told && fits(name, LONGEST_TIME));
+        list.more.gone = gone.map(|(name, gone)| (name.clone(), gone.at_s)).collect();
         list
     }
 }
@@ -149,23 +213,40 @@ fn shortened(report: Report) -> Report {
 /// Adds up what the members say about their observers.
 pub fn sum<'l>(lists: impl IntoIterator<Item = (String, &'l ObserverList)>) -> Observers {
     let mut sum = Observers::default();
+    let (mut in_trouble, mut gone) = (Vec::new(), BTreeMap::<&String, u64>::new());
     for (member, list) in lists {
-        let ObserverList { attached, in_trouble, troubled, names } = list;
+        let ObserverList { attached, troubled, names, more, .. } = list;
         sum.attached = sum.attached.saturating_add(*attached);
-        sum.in_trouble = sum.in_trouble.saturating_add(*in_trouble);
+        sum.in_trouble = sum.in_trouble.saturating_add(list.in_trouble);
         sum.names.extend(names.iter().cloned());
         sum.troubled.extend(
             troubled
                 .iter()
                 .map(|(name, text)| TroubledObserver { name: name.clone(), text: text.clone() }),
         );
+        let named = troubled.iter().map(|it| &it.0).chain(names.iter().take(more.troubled_names));
+        in_trouble.extend(named.collect::<BTreeSet<_>>().into_iter().cloned());
+        for (name, at_s) in &more.gone {
+            let latest = gone.entry(name).or_default();
+            *latest = (*at_s).max(*latest);
+        }
         if *attached > 0 {
             sum.at.push(AttachedAt { member, attached: *attached });
         }
     }
     // One that has just moved is at two members for a moment.
     sum.attached = sum.attached.saturating_sub(once_each(&mut sum.names, |name| name));
-    sum.in_trouble = sum.in_trouble.saturating_sub(once_each(&mut sum.troubled, |it| &it.name));
+    let twice = once_each(&mut in_trouble, |name| name);
+    sum.in_trouble = sum.in_trouble.saturating_sub(twice).min(sum.attached);
+    once_each(&mut sum.troubled, |it| &it.name);
+    in_trouble.retain(|name| sum.troubled.binary_search_by(|it| it.name.cmp(name)).is_err());
+    sum.also_troubled = in_trouble;
+    // Without all names, each may have moved to another member.
+    if usize::try_from(sum.attached) == Ok(sum.names.len()) {
+        let gone = gone.into_iter().filter(|(name, _)| sum.names.binary_search(name).is_err());
+        sum.gone =
+            gone.map(|(name, since_s)| GoneObserver { name: name.clone(), since_s }).collect();
+    }
     sum
 }
 
@@ -183,63 +264,4 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::elector::peers::health::Health;
-
-    fn report(is_first: bool, trouble: Option<&str>) -> Report {
-        Report { is_first, trouble: trouble.map(str::to_owned) }
-    }
-
-    #[test]
-    fn each_observer_counts_once_and_a_late_end_of_an_old_connection_removes_nothing() {
-        let (alpha, beta) = (Attached::default(), Attached::default());
-        let old = alpha.add("web-1", 1, report(true, None));
-        alpha.add("web-1", 1, report(true, Some("web-1: its disk is full")));
-        alpha.add("web-2", 1, report(false, None));
-        beta.add("web-1", 1, report(false, None));
-        let second = beta.add("web-2", 1, report(true, None));
-        alpha.set("web-1", old, None);
-        assert_eq!((alpha.tell(), beta.tell(), beta.tell()), (Some((0, 1)), Some((0, 1)), None));
-        let lists = [("alpha", alpha.told().list), ("beta", beta.told().list)];
-        let all = sum(lists.iter().map(|(member, list)| ((*member).to_owned(), &**list)));
-        assert_eq!((all.attached, all.in_trouble, all.at.len()), (2, 1, 2));
-        assert_eq!(all.names, ["web-1", "web-2"]);
-        assert_eq!(all.troubled[0].text, "web-1: its disk is full");
-        let moved = sum(["alpha", "gamma"].map(|member| (member.to_owned(), &*lists[0].1)));
-        let counts = (moved.attached, moved.in_trouble, moved.troubled.len());
-        assert_eq!(counts, (1, 1, 1), "one member has not yet told that it has left");
-        beta.set("web-2", second, None);
-        assert_eq!(beta.tell(), Some((1, 0)));
-        assert_eq!(beta.told().bytes, None);
-    }
-
-    #[test]
-    fn two_servers_with_one_name_are_a_problem_and_either_can_stay() {
-        let attached = Attached::default();
-        attached.add("web-1", 1, report(true, None));
-        let second = attached.add("web-1", 2, report(true, None));
-        attached.tell();
-        assert_eq!(attached.told().list.troubled, [("web-1".to_owned(), SHARED.to_owned())]);
-        attached.set("web-1", second, None);
-        assert_eq!(attached.tell(), Some((1, 1)));
-        assert_eq!(attached.told().list.in_trouble, 0);
-    }
-
-    #[test]
-    fn the_list_of_thousands_fits_into_a_report_of_health() {
-        let attached = Attached::default();
-        for number in 0..4_000 {
-            let name = format!("a-long-name-of-an-observer-{number:04}");
-            attached.add(&name, 1, report(true, Some(&"ä".repeat(1_000))));
-        }
-        assert_eq!(attached.tell(), Some((0, 4_000)));
-        let PublishedList { list, bytes } = attached.told();
-        let health = Health { observers: bytes, ..Health::default() };
-        let (read, _) = Health::of_body(&health.to_body(Vec::new())).expect("valid");
-        let read = ObserverList::of_bytes(&read.observers.expect("there are some")).expect("valid");
-        assert_eq!(read, *list);
-        assert_eq!((read.attached, read.in_trouble, read.troubled.len()), (4_000, 4_000, 16));
-        assert!((400..4_000).contains(&read.names.len()), "{}", read.names.len());
-    }
-}
+mod tests;

@@ -145,6 +145,7 @@ pub(super) async fn serve(
     let office = Arc::new(Office { own, attached, bulletins, ids, removed });
     tokio::spawn(accept(listener, Arc::clone(&office)));
     let mut lines = Allowance::new(LINES, BETWEEN_LINES, clock::now());
+    let mut logged = 0;
     // There is a composed status at least once a second.
     while composed.changed().await.is_ok() {
         let picture = composed.borrow_and_update().clone();
@@ -155,11 +156,11 @@ pub(super) async fn serve(
         let state = &picture.snapshot.state;
         let this_server = state.members.find(&office.own.me).is_none();
         office.set_removed(Removed { others: state.removed.clone(), this_server });
-        if let Some((before, after)) = office.attached.tell()
-            && before != after
-            && lines.take(clock::now()).is_some()
-        {
-            info!("{after} observers are attached here; there were {before}");
+        office.attached.tell(clock::now());
+        let attached = office.attached.told().list.attached;
+        if attached != logged && lines.take(clock::now()).is_some() {
+            info!("{attached} observers are attached here; there were {logged}");
+            logged = attached;
         }
     }
     Ok(())

@@ -1,7 +1,7 @@
 //! The changes of the members for the history: departures, losses, returns, and what changed in
 //! the list. Only the leader records them, and it tells the others, so that all members show the
-//! same. Of the member with the most changes the oldest one is forgotten first, so that an unstable
-//! link does not push out everything else.
+//! same. The oldest change is forgotten first. If one member has very many, its oldest one is, so that
+//! an unstable link does not push out everything else.
 
 mod checks;
 mod demotes;
@@ -28,6 +28,8 @@ const NEW_DISK: &str = "new-disk";
 /// The event of a member that gets a role or has given it up (G3, G6).
 pub const ROLE: &str = "role";
 
+/// A member with at most so many changes is not unstable.
+const USUAL: usize = 8;
 /// How long the status has a remark about a new state directory, in seconds.
 const REMARKED_S: u64 = 24 * 60 * 60;
 
@@ -72,7 +74,8 @@ impl MemberLog {
                 *counts.entry(&change.member).or_default() += 1;
             }
             let most = counts.values().copied().max().unwrap_or_default();
-            let oldest = changes.iter().find(|(_, it)| counts.get(&*it.member) == Some(&most));
+            let is_of_most = |it: &MemberEvent| counts.get(&*it.member) == Some(&most);
+            let oldest = changes.iter().find(|(_, it)| most <= USUAL || is_of_most(it));
             let Some(oldest) = oldest.map(|(id, _)| *id) else { return };
             let Some(forgotten) = changes.remove(&oldest) else { return };
             if forgotten.event == REMOVED {
@@ -308,6 +311,17 @@ mod tests {
         }
         assert_eq!((log.changes.len(), log.latest()), (MOST_CHANGES, Some((1, 200))));
         assert_eq!(texts(&log).last().map(String::as_str), Some("delta removed"));
+    }
+
+    #[test]
+    fn a_return_does_not_push_out_the_loss_before_it() {
+        let mut log = MemberLog::default();
+        for number in 0..MOST_CHANGES {
+            log.record(1, presence(&format!("web-{number}"), ADDED));
+        }
+        log.record(1, presence("beta", LOST));
+        log.record(1, presence("beta", BACK));
+        assert_eq!(texts(&log)[..2], ["beta back", "beta lost"]);
     }
 
     #[test]

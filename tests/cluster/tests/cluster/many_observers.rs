@@ -315,7 +315,7 @@ fn an_observer_is_not_safe_while_a_check_fails_on_a_member() {
 }
 
 #[test]
-fn the_members_show_a_check_that_fails_on_an_observer() {
+fn the_members_show_a_check_that_fails_on_an_observer_and_then_that_it_is_gone() {
     let mut bed = Bed::prepare_at(&quick(&["alpha", "web-1"]), &observers::places(2));
     attach(&bed);
     let text = fs::read_to_string(bed.node(1).config()).expect("a file");
@@ -325,4 +325,8 @@ fn the_members_show_a_check_that_fails_on_an_observer() {
     says(&mut bed, 0, "the problem of the observer", |status| {
         status.observers.troubled.iter().any(|it| it.text.contains("check web fails"))
     });
+    bed.host_dies(1);
+    says(&mut bed, 0, "that the observer is gone", |status| !status.observers.gone.is_empty());
+    let (_, said) = ctl(&bed, 0, &["member", "list", "--trouble"]);
+    assert!(said.contains("gone since ") && said.contains(" UTC: web-1"), "{said}");
 }

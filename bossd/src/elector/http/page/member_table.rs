@@ -1,5 +1,7 @@
 //! The table of the members: what each one is now, its role, its link, its checks and its version.
 
+use std::borrow::Borrow;
+
 use control::model::{
     AttachedAt, Check, CheckState, Drained, HeldOff, Kind, Member, MemberRole, Observers, Phase,
     Presence, Status,
@@ -35,7 +37,7 @@ pub(super) fn add(page: &mut Html, view: &View<'_>) {
     }
     page.raw("</tbody>\n</table>\n");
     others(page, &counted);
-    attached(page, &status.observers);
+    attached(page, &status.observers, view.now_s);
     for candidate in &status.candidates {
         let (name, address) = (&candidate.name, &candidate.address);
         let text = format!("{name} waits to be added: `bossctl member add {name} {address}`");
@@ -48,8 +50,12 @@ pub(super) fn add(page: &mut Html, view: &View<'_>) {
 fn rows<'s>(view: &View<'s>) -> (Vec<&'s Member>, Vec<&'s Member>) {
     let status = view.status;
     let is_small = status.members.len() <= ROWS;
-    let (mut shown, others): (Vec<&Member>, Vec<&Member>) =
+    let (mut shown, mut others): (Vec<&Member>, Vec<&Member>) =
         status.members.iter().partition(|member| member.voter);
+    if !is_small {
+        // Many may be lost at once, and that is said in the sum.
+        others.sort_by_key(|member| member.name != status.node && state(view, member).0 != "ill");
+    }
     let mut counted = Vec::new();
     for member in others {
         let is_notable =
@@ -67,27 +73,39 @@ fn others(page: &mut Html, counted: &[&Member]) {
     if counted.is_empty() {
         return;
     }
-    let lost = counted.iter().filter(|member| !member.connected).count();
-    let sum = format!("{} more observers, {lost} of them not connected", counted.len());
-    let names: Vec<&str> = counted.iter().map(|member| member.name.as_str()).collect();
-    page.raw("<details id=\"others\"><summary>").text(&sum).raw("</summary>\n<p>");
-    page.text(&names.join(", ")).raw("</p>\n</details>\n");
+    let those = |connected: bool| -> Vec<&str> {
+        let members = counted.iter().filter(|member| member.connected == connected);
+        members.map(|member| member.name.as_str()).collect()
+    };
+    let lost = those(false);
+    let sum = format!("{} more observers, {} of them not connected", counted.len(), lost.len());
+    page.raw("<details id=\"others\"><summary>").text(&sum).raw("</summary>\n");
+    names(page, "Not connected", &lost);
+    names(page, "Connected", &those(true));
+    page.raw("</details>\n");
+}
+
+/// Adds a paragraph with these names, if there are any.
+fn names<S: Borrow<str>>(page: &mut Html, label: &str, names: &[S]) {
+    if !names.is_empty() {
+        page.raw("<p><b>").text(label).raw(":</b> ").text(&names.join(", ")).raw("</p>\n");
+    }
 }
 
 /// Adds the observers that are not members. Those with a problem are visible at once.
-fn attached(page: &mut Html, observers: &Observers) {
-    if observers.attached == 0 {
-        return;
-    }
+fn attached(page: &mut Html, observers: &Observers, now_s: u64) {
+    let Some(sum) = observers.sums() else { return };
     for observer in observers.troubled.iter().take(MOST_TROUBLED) {
         page.raw("<p class=\"ill\"><b>").text(&observer.name).raw("</b> ");
-        page.text(&observer.text).raw("</p>\n");
+        page.text(observer.problem()).raw("</p>\n");
     }
-    let sum = match observers.in_trouble {
-        0 => format!("{} attached observers", observers.attached),
-        many => format!("{} attached observers, {many} of them with a problem", observers.attached),
-    };
-    page.raw("<details id=\"attached\"><summary>").text(&sum).raw("</summary>\n<p>");
+    for observer in observers.gone.iter().take(MOST_TROUBLED) {
+        page.raw("<p class=\"ill\"><b>").text(&observer.name).raw("</b> is gone since ");
+        page.time(observer.since_s, now_s).raw("</p>\n");
+    }
+    page.raw("<details id=\"attached\"><summary>").text(&sum).raw("</summary>\n");
+    names(page, "With a problem, or gone", &observers.to_look_at());
+    page.raw("<p>");
     for AttachedAt { member, attached } in &observers.at {
         page.text(member).text(&format!(": {attached}. "));
     }
@@ -150,8 +168,15 @@ fn state(view: &View<'_>, member: &Member) -> (&'static str, &'static str) {
         (_, Kind::Voter) => ("well", "ready"),
         (_, Kind::Witness) if member.vote_lost.is_some() => ("ill", "witness"),
         (_, Kind::Witness) => ("well", "witness"),
+        (_, Kind::Observer) if member.hooks_ok == Some(false) || has_failing_check(member) => {
+            ("ill", "observer")
+        }
         (_, Kind::Observer) => ("well", "observer"),
     }
+}
+
+fn has_failing_check(member: &Member) -> bool {
+    member.checks.iter().any(|check| check.state == CheckState::Failing)
 }
 
 /// Returns whether something on this voter keeps it from taking over.

@@ -319,10 +319,20 @@ fn of_a_thousand_members_those_in_trouble_are_shown_and_the_others_counted() {
         observer.presence = Some(if is_lost { Presence::Lost } else { Presence::Connected });
         case.status.members.push(observer.clone());
     }
+    case.status.members[999].checks.push(control::model::Check {
+        name: "disk".to_owned(),
+        kind: "file".to_owned(),
+        state: control::model::CheckState::Failing,
+        weight: None,
+        since_s: 0,
+        said: Some("nearly full".to_owned()),
+    });
     let page = case.page();
-    // The voters and 37 of the hundred observers that are lost.
+    assert!(page.contains("member-edge-996") && page.contains("nearly full"), "{page}");
+    assert!(page.contains("edge-990</p>\n<p><b>Connected:</b> edge-1, "), "{page}");
+    // The voters, that one, and 36 of the hundred observers that are lost.
     assert_eq!(page.matches("<tr id=").count(), 40);
-    assert!(page.contains("960 more observers, 63 of them not connected"), "{page}");
+    assert!(page.contains("960 more observers, 64 of them not connected"), "{page}");
 }
 
 #[test]
@@ -334,7 +344,9 @@ fn attached_observers_are_counted_and_those_in_trouble_are_named() {
     let text = "its certificate expires in 3 days".to_owned();
     observers.troubled = vec![TroubledObserver { name: "web-7".to_owned(), text }];
     observers.names = (0..1_000).map(|number| format!("web-{number}")).collect();
+    observers.gone = vec![control::model::GoneObserver { name: "db".to_owned(), since_s: 0 }];
     let page = case.page();
-    assert!(page.contains("1000 attached observers, 1 of them with a problem"), "{page}");
+    assert!(page.contains("1000 attached observers, 1 of them with a problem, 1 gone"), "{page}");
+    assert!(page.contains("<b>db</b> is gone since <time") && page.contains("</b> web-7, db<"));
     assert!(page.contains("<b>web-7</b> its certificate expires in 3 days"), "{page}");
 }

@@ -3,6 +3,7 @@
 
 use control::model::Level::Degraded;
 use control::model::{DemoteTime, Kind, Level, Status};
+use control::names::first_few;
 use election::Span;
 
 use super::certificate::files_unused;
@@ -116,5 +117,5 @@ pub(super) fn other_members(status: &Status) -> Option<String> {
 fn differing(status: &Status, selected: impl Fn(&str) -> bool) -> Option<String> {
     let keys = status.file_differs.iter().map(String::as_str).filter(|key| selected(key));
     let keys: Vec<&str> = keys.collect();
-    (!keys.is_empty()).then(|| keys.join(", "))
+    (!keys.is_empty()).then(|| first_few(&keys))
 }

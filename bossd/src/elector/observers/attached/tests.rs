@@ -1,0 +1,133 @@
+//! Tests the lists of the members, and their sum.
+
+use super::*;
+use crate::elector::peers::health::Health;
+
+fn report(is_first: bool, trouble: Option<&str>) -> Report {
+    Report { is_first, trouble: trouble.map(str::to_owned) }
+}
+
+/// Returns the number of observers that a member tells now.
+fn count(attached: &Attached) -> u32 {
+    attached.tell(clock::now());
+    attached.told().list.attached
+}
+
+/// Returns the sum of what these members send after so many seconds.
+fn sum_after(seconds: u64, members: &[&Attached]) -> Observers {
+    let sent = |attached: &&Attached| {
+        attached.tell(clock::now().plus(Span::from_secs(seconds)));
+        Some(ObserverList::of_bytes(&attached.told().bytes?).expect("valid"))
+    };
+    let lists: Vec<_> = members.iter().filter_map(sent).collect();
+    sum(lists.iter().map(|list| (String::new(), list)))
+}
+
+#[test]
+fn each_observer_counts_once_and_a_late_end_of_an_old_connection_removes_nothing() {
+    let (alpha, beta) = (Attached::default(), Attached::default());
+    let old = alpha.add("web-1", 1, report(true, None));
+    alpha.add("web-1", 1, report(true, Some("web-1: its disk is full")));
+    alpha.add("web-2", 1, report(false, None));
+    beta.add("web-1", 1, report(false, None));
+    let second = beta.add("web-2", 1, report(true, None));
+    alpha.set("web-1", old, None);
+    assert_eq!((count(&alpha), count(&beta)), (1, 1));
+    let lists = [("alpha", alpha.told().list), ("beta", beta.told().list)];
+    let all = sum(lists.iter().map(|(member, list)| ((*member).to_owned(), &**list)));
+    assert_eq!((all.attached, all.in_trouble, all.at.len()), (2, 1, 2));
+    assert_eq!(all.names, ["web-1", "web-2"]);
+    assert_eq!(all.troubled[0].text, "web-1: its disk is full");
+    let moved = sum(["alpha", "gamma"].map(|member| (member.to_owned(), &*lists[0].1)));
+    let counts = (moved.attached, moved.in_trouble, moved.troubled.len());
+    assert_eq!(counts, (1, 1, 1), "one member has not yet told that it has left");
+    beta.set("web-2", second, None);
+    assert_eq!(count(&beta), 0);
+    assert_eq!(beta.told().bytes, None);
+}
+
+#[test]
+fn two_servers_with_one_name_are_a_problem_and_either_can_stay() {
+    let attached = Attached::default();
+    attached.add("web-1", 1, report(true, None));
+    let second = attached.add("web-1", 2, report(true, None));
+    attached.tell(clock::now());
+    assert_eq!(attached.told().list.troubled, [("web-1".to_owned(), SHARED.to_owned())]);
+    attached.set("web-1", second, None);
+    assert_eq!(count(&attached), 1);
+    assert_eq!(attached.told().list.in_trouble, 0);
+}
+
+#[test]
+fn the_list_of_thousands_fits_into_a_report_of_health() {
+    let attached = Attached::default();
+    for number in 0..4_000 {
+        let name = format!("a-long-name-of-an-observer-{number:04}");
+        attached.add(&name, 1, report(true, Some(&"ä".repeat(1_000))));
+    }
+    assert_eq!(count(&attached), 4_000);
+    let PublishedList { list, bytes } = attached.told();
+    let health = Health { observers: bytes, ..Health::default() };
+    let (read, _) = Health::of_body(&health.to_body(Vec::new())).expect("valid");
+    let read = ObserverList::of_bytes(&read.observers.expect("there are some")).expect("valid");
+    assert_eq!(read, *list);
+    assert_eq!((read.attached, read.in_trouble, read.troubled.len()), (4_000, 4_000, 16));
+    assert!((400..4_000).contains(&read.names.len()), "{}", read.names.len());
+}
+
+#[test]
+fn all_that_have_a_problem_are_named_and_counted_once() {
+    let (alpha, beta) = (Attached::default(), Attached::default());
+    for number in 100..200 {
+        let (name, trouble) = (format!("web-{number}"), (number >= 120).then_some("full"));
+        alpha.add(&name, 1, report(true, trouble));
+        // These have just moved.
+        if number >= 150 {
+            beta.add(&name, 1, report(true, trouble));
+        }
+    }
+    let all = sum_after(0, &[&alpha, &beta]);
+    assert_eq!((all.attached, all.in_trouble, all.troubled.len()), (100, 80, 2 * MOST_TROUBLED));
+    let mut named = all.to_look_at();
+    named.sort_unstable();
+    assert_eq!(named, all.names[20..]);
+}
+
+#[test]
+fn an_observer_that_is_at_no_member_is_gone_for_an_hour() {
+    let (alpha, beta) = (Attached::default(), Attached::default());
+    for (name, is_first) in [("died", true), ("moved", true), ("returns", true), ("second", false)]
+    {
+        alpha.set(name, alpha.add(name, 1, report(is_first, None)), None);
+    }
+    beta.add("moved", 1, report(true, None));
+    let gone = |seconds| {
+        let all = sum_after(seconds, &[&alpha, &beta]);
+        all.gone.into_iter().map(|it| it.name).collect::<Vec<_>>()
+    };
+    assert_eq!(gone(11), ["died", "returns"]);
+    alpha.add("returns", 1, report(false, None));
+    assert_eq!(gone(12), ["died"]);
+    assert!(gone(3_601).is_empty());
+}
+
+#[test]
+fn an_observer_is_not_called_gone_while_it_may_be_at_another_member() {
+    let (alpha, beta) = (Attached::default(), Attached::default());
+    alpha.set("web", alpha.add("web", 1, report(true, None)), None);
+    let ended = lock(&alpha.present).gone["web"].at;
+    alpha.tell(ended);
+    assert_eq!(alpha.told().bytes, None, "the next member has not told yet");
+    for number in 0..4_000 {
+        beta.add(&format!("observer-{number}"), 1, report(true, None));
+    }
+    assert_eq!(sum_after(11, &[&alpha, &beta]).gone, [], "the names of beta are cut");
+    assert_eq!(sum_after(11, &[&alpha]).gone.len(), 1);
+}
+
+#[test]
+fn the_list_of_an_earlier_version_is_understood() {
+    let earlier = to_bytes(&(2_u32, 1_u32, vec![("b", "full")], vec!["a", "b"]));
+    let all = sum([("alpha".to_owned(), &ObserverList::of_bytes(&earlier).expect("valid"))]);
+    assert_eq!((all.attached, all.in_trouble, all.to_look_at()), (2, 1, vec!["b"]));
+}
