@@ -187,7 +187,8 @@ mod tests {
     async fn writing_to_a_closed_channel_fails() {
         let (ours, theirs) = std::os::unix::net::UnixStream::pair().expect("a pair");
         let (to, _from) = channel::<String, String>(ours).expect("a channel");
-        drop(theirs);
+        // A child of another test may have a copy of the descriptor until it runs its program.
+        theirs.shutdown(std::net::Shutdown::Both).expect("it is connected");
         assert!(to.send("lost".to_owned()));
         assert!(!to.written().await);
     }
