@@ -271,7 +271,8 @@ impl Oracle {
             }
             Note::HandingOver { to, reason } => {
                 if let Some(to) = hosts.iter().position(|host| host.name == *to) {
-                    let verdict = self.handovers.tells(now, host, to, *reason);
+                    let policy = here.disk.state.policy.when_all_fail;
+                    let verdict = self.handovers.tells(now, host, to, *reason, policy);
                     self.take(verdict);
                 }
             }

@@ -2,7 +2,7 @@
 //! promises within L, and no node repeatedly hands over to a node that cannot win. `heal` checks
 //! that a boss comes back.
 
-use election::{Moment, Reason, Span, Timing};
+use election::{Moment, Reason, Span, Timing, WhenAllFail};
 use world::{HostId, Instant};
 
 use super::Verdict;
@@ -83,12 +83,15 @@ impl Handovers {
         host: HostId,
         to: HostId,
         reason: Reason,
+        when_all_fail: WhenAllFail,
     ) -> Verdict {
         let told = &mut self.told[host];
         let before = told.iter().find(|(other, _)| *other == to).map(|(_, at)| *at);
         told.retain(|(other, _)| *other != to);
         told.push((to, now));
-        let preferred = matches!(reason, Reason::BetterNode | Reason::Failback | Reason::Unhealthy);
+        // H4: with `release`, an ill leader has no boss to lose by another try.
+        let preferred = matches!(reason, Reason::BetterNode | Reason::Failback)
+            || (reason, when_all_fail) == (Reason::Unhealthy, WhenAllFail::Keep);
         match before.filter(|at| preferred && now - at < self.spared) {
             Some(at) => {
                 let ms = (now - at) / 1_000_000;
