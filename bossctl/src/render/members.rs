@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use control::model::{CheckState, GoneObserver, Kind, Member, Observers, Status};
+use control::model::{CheckState, GoneObserver, Kind, Level, Member, Observers, Status};
 
 use super::page::{Page, date, wall_clock};
 use super::selection::Selection;
@@ -27,6 +27,9 @@ pub fn members(status: &Status, selection: &Selection<'_>) -> String {
     observers(status, selection, &mut page);
     if page.text.is_empty() {
         page.line("none");
+    }
+    if selection.trouble && selection.names.is_empty() {
+        beyond_the_list(status, &mut page);
     }
     page.text
 }
@@ -69,6 +72,15 @@ fn problems(status: &Status, members: &[&Member], page: &mut Page) {
     }
 }
 
+/// Says where to look for the problems that the list cannot have.
+fn beyond_the_list(status: &Status, page: &mut Page) {
+    if status.member(&status.node).is_some_and(|me| super::address(me).is_none()) {
+        page.wrapped("", 0, "An attached observer does not know the others: ask a voter.");
+    } else if status.posture.level != Level::Safe {
+        page.wrapped("", 0, "The cluster is not SAFE: `bossctl status` has all reasons.");
+    }
+}
+
 /// Adds the sums of a long list.
 fn sums(members: &[&Member], selection: &Selection<'_>, page: &mut Page) {
     let (all, troubled) = (members.len(), members.iter().filter(|it| has_trouble(it)).count());
@@ -99,7 +111,7 @@ fn observers(status: &Status, selection: &Selection<'_>, page: &mut Page) {
             page.wrapped("", 2, &format!("{label}: {}", names.join(", ")));
         }
     };
-    list("with a problem that `bossctl status` there names", &also_troubled);
+    list("with a problem (run `bossctl status` on them)", &also_troubled);
     let mut by_time = BTreeMap::<_, Vec<_>>::new();
     for GoneObserver { name, since_s } in gone {
         by_time.entry(wall_clock(since_s)).or_default().push(name);
@@ -179,7 +191,7 @@ mod tests {
         };
         let all = [
             "w-2: its disk is full",
-            "with a problem that `bossctl status` there names: w-3",
+            "with a problem (run `bossctl status` on them): w-3",
             "gone since 2026-09-21 14:13 UTC: w-5",
             "attached observers: w-1",
         ];
@@ -210,7 +222,10 @@ mod tests {
         assert_eq!(lines[0], "db-296 (observer): cannot run its hooks");
         assert!(lines[1].starts_with("db-295 (observer): lost 4"), "{text}");
         assert_eq!(lines[2], "db-0 (observer): never seen");
-        assert_eq!(lines[297..], ["297 members, 296 of them not connected"]);
+        assert_eq!(lines[297], "297 members, 296 of them not connected");
+        assert!(lines[298].starts_with("The cluster is not SAFE"), "{text}");
+        status.members[1].address = "0.0.0.0:0".to_owned();
+        assert!(members(&status, &trouble).ends_with("ask a voter.\n"));
         let text = members(&status, &Selection::default());
         assert!(text.contains("300 members, the first 299 with a problem"), "{text}");
     }

@@ -1,6 +1,6 @@
 //! The text that the user types after `/`. Only observers that have it in their name are shown.
 
-use control::model::{Kind, Member, Observers};
+use control::model::{Kind, Member, Status};
 use control::names::first_few;
 
 use crate::render::Selection;
@@ -25,7 +25,9 @@ impl Filter {
             Press::Escape => *self = Self::default(),
             Press::Byte(b'\r' | b'\n') => self.is_typed = false,
             Press::Byte(BACKSPACE | DELETE) => drop(self.text.pop()),
-            Press::Byte(byte) if byte.is_ascii_graphic() => self.text.push(char::from(byte)),
+            Press::Byte(byte) if byte.is_ascii_graphic() => {
+                self.text.push(char::from(byte.to_ascii_lowercase()));
+            }
             _ => return Some(press),
         }
         None
@@ -38,18 +40,21 @@ impl Filter {
 
     /// Returns a line about the filter, or `None` without one. It names the attached observers that fit,
     /// because they have no rows.
-    pub(super) fn line(&self, observers: &Observers) -> Option<String> {
+    pub(super) fn line(&self, status: &Status) -> Option<String> {
         if self.text.is_empty() {
             return self.is_typed.then(|| "/ (type a part of a name, then Enter)".to_owned());
         }
         let names = [format!("*{}*", self.text)];
-        let fit = Selection { names: &names, ..Selection::default() }.observers(observers);
+        let fit = Selection { names: &names, ..Selection::default() }.observers(&status.observers);
         let mut parts = vec![format!("/{} (Esc ends this)", self.text)];
         let notable = fit.to_look_at();
         parts.extend((!notable.is_empty()).then(|| format!("look at {}", first_few(&notable))));
         parts.extend(
             (!fit.names.is_empty()).then(|| format!("attached: {}", first_few(&fit.names))),
         );
+        if parts.len() == 1 && !status.members.iter().any(|it| it.name.contains(&self.text)) {
+            parts.push("no name has this text".to_owned());
+        }
         Some(parts.join("; "))
     }
 }
@@ -59,8 +64,6 @@ const DELETE: u8 = 0x7f;
 
 #[cfg(test)]
 mod tests {
-    use control::model::Status;
-
     use super::*;
 
     #[test]
@@ -70,16 +73,18 @@ mod tests {
         status.observers.names = ["dq-1", "dq-2", "web"].map(str::to_owned).to_vec();
         status.observers.also_troubled = vec!["dq-2".to_owned()];
         let mut filter = Filter::default();
-        assert_eq!(filter.line(&status.observers), None);
+        assert_eq!(filter.line(&status), None);
         filter.begin();
-        assert!(b"dqx\x7f\r".iter().all(|byte| filter.take(Press::Byte(*byte)).is_none()));
+        assert!(b"Dqx\x7f\r".iter().all(|byte| filter.take(Press::Byte(*byte)).is_none()));
         assert!(filter.take(Press::Byte(b'q')).is_some());
-        let line = filter.line(&status.observers);
+        let line = filter.line(&status);
         assert_eq!(line.as_deref(), Some("/dq (Esc ends this); look at dq-2; attached: dq-1"));
         let alpha = &status.members[0];
         let observer =
             |name: &str| Member { name: name.to_owned(), kind: Kind::Observer, ..alpha.clone() };
         assert!(filter.shows(alpha) && filter.shows(&observer("a-dq-7")));
         assert!(!filter.shows(&observer("db-7")));
+        status.observers = control::model::Observers::default();
+        assert!(filter.line(&status).is_some_and(|line| line.ends_with("no name has this text")));
     }
 }

@@ -60,7 +60,7 @@ const CTRL_Z: u8 = 0x1a;
 
 /// Returns the keys in as few lines as possible, those first that lead to the others.
 pub(super) fn legend(width: usize) -> Vec<String> {
-    let keys = ["? help", "q quit", "m move boss", "d drain", "j/k choose"];
+    let keys = ["? help", "q quit", "m move boss", "d drain", "j/k choose", "/ find"];
     flow(keys.map(str::to_owned), "  ", width)
 }
 
@@ -90,7 +90,8 @@ mod tests {
         let keys = legend(80).join("  ");
         for key in keys.split("  ") {
             let letters = key.split(' ').next().expect("a letter");
-            for letter in letters.split('/') {
+            let letters = if letters == "/" { vec![letters] } else { letters.split('/').collect() };
+            for letter in letters {
                 assert!(read(Press::Byte(letter.as_bytes()[0])).is_some(), "{key}");
             }
         }

@@ -36,9 +36,11 @@ pub(super) fn draw(picture: &Picture<'_>, paint: Paint, buffer: &mut Buffer) {
     let width = usize::from(buffer.area.width);
     let mut said = fold(picture.said, width, width);
     shorten(&mut said, SAID, width);
-    if let Some(filter) = picture.filter.line(&picture.heard.status.observers) {
+    if let Some(filter) =
+        picture.filter.line(&picture.heard.status).filter(|_| picture.sheet.is_none())
+    {
         let mut lines = fold(&filter, width, width);
-        shorten(&mut lines, SAID, width);
+        shorten(&mut lines, 1, width);
         said.extend(lines);
     }
     let (sheet, keys) = (picture.sheet.as_ref(), keys::legend(width));
@@ -73,7 +75,9 @@ pub(super) fn listed<'a>(
     chosen: &str,
     filter: &Filter,
 ) -> (Vec<&'a Member>, usize) {
-    let mut members: Vec<_> = status.members.iter().filter(|it| filter.shows(it)).collect();
+    // Otherwise the next key would be for another member.
+    let is_shown = |member: &&Member| member.name == chosen || filter.shows(member);
+    let mut members: Vec<_> = status.members.iter().filter(is_shown).collect();
     members.sort_by_key(|member| match member.kind {
         Kind::Voter | Kind::Witness => 0,
         Kind::Observer => 1 + urgency(member),

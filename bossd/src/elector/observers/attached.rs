@@ -140,11 +140,12 @@ impl Attached {
         present.has_changed = true;
     }
 
-    /// Updates what others see, if something has changed.
-    pub fn tell(&self, now: Moment) {
+    /// Updates what others see, if something has changed. `is_elsewhere` says whether an observer
+    /// without a connection here may be well.
+    pub fn tell(&self, now: Moment, is_elsewhere: impl Fn(&str) -> bool) {
         let list = {
             let mut present = lock(&self.present);
-            present.age(now);
+            present.age(now, is_elsewhere);
             if !std::mem::take(&mut present.has_changed) {
                 return;
             }
@@ -160,12 +161,14 @@ impl Attached {
 }
 
 impl Present {
-    /// Begins and ends the time in which those that are gone are told.
-    fn age(&mut self, now: Moment) {
+    /// Begins and ends the time in which those that are gone are told. One that has moved is forgotten,
+    /// because it would seem gone whenever its next member is.
+    fn age(&mut self, now: Moment, is_elsewhere: impl Fn(&str) -> bool) {
         let has_changed = &mut self.has_changed;
-        self.gone.retain(|_, gone| {
+        self.gone.retain(|name, gone| {
             let is_told = gone.at.plus(MOVES_WITHIN).over_when_either(now);
-            let is_kept = !gone.at.plus(REMEMBERED).over_when_either(now);
+            let has_ended = gone.at.plus(REMEMBERED).over_when_either(now);
+            let is_kept = !(has_ended || is_told && is_elsewhere(name));
             *has_changed |= !is_kept || is_told != gone.is_told;
             gone.is_told = is_told;
             is_kept
@@ -241,13 +244,15 @@ pub fn sum<'l>(lists: impl IntoIterator<Item = (String, &'l ObserverList)>) -> O
     once_each(&mut sum.troubled, |it| &it.name);
     in_trouble.retain(|name| sum.troubled.binary_search_by(|it| it.name.cmp(name)).is_err());
     sum.also_troubled = in_trouble;
-    // Without all names, each may have moved to another member.
-    if usize::try_from(sum.attached) == Ok(sum.names.len()) {
-        let gone = gone.into_iter().filter(|(name, _)| sum.names.binary_search(name).is_err());
-        sum.gone =
-            gone.map(|(name, since_s)| GoneObserver { name: name.clone(), since_s }).collect();
-    }
+    let gone = gone.into_iter().filter(|(name, _)| !may_have(&sum, name));
+    sum.gone = gone.map(|(name, since_s)| GoneObserver { name: name.clone(), since_s }).collect();
     sum
+}
+
+/// Returns whether a [`sum`] has this observer, or lacks some names.
+pub(super) fn may_have(sum: &Observers, name: &str) -> bool {
+    usize::try_from(sum.attached) != Ok(sum.names.len())
+        || sum.names.binary_search_by(|it| it.as_str().cmp(name)).is_ok()
 }
 
 /// Sorts a list, and removes the entries whose name was there before. Returns their number.

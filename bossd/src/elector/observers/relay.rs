@@ -20,7 +20,7 @@ use tokio_rustls::server::TlsStream;
 use tracing::{debug, error, info, warn};
 
 use super::Own;
-use super::attached::Attached;
+use super::attached::{Attached, may_have};
 use super::news::{Bulletin, Editor};
 use super::security;
 use super::wire::{self, AttachRequest, End, MOST_FROM_OBSERVER, kind};
@@ -156,7 +156,10 @@ pub(super) async fn serve(
         let state = &picture.snapshot.state;
         let this_server = state.members.find(&office.own.me).is_none();
         office.set_removed(Removed { others: state.removed.clone(), this_server });
-        office.attached.tell(clock::now());
+        office.attached.tell(clock::now(), |name| {
+            let is_member = state.members.find(&NodeId::new(name)).is_some();
+            this_server || is_member || may_have(&picture.status().observers, name)
+        });
         let attached = office.attached.told().list.attached;
         if attached != logged && lines.take(clock::now()).is_some() {
             info!("{attached} observers are attached here; there were {logged}");

@@ -9,14 +9,14 @@ fn report(is_first: bool, trouble: Option<&str>) -> Report {
 
 /// Returns the number of observers that a member tells now.
 fn count(attached: &Attached) -> u32 {
-    attached.tell(clock::now());
+    attached.tell(clock::now(), |_| false);
     attached.told().list.attached
 }
 
 /// Returns the sum of what these members send after so many seconds.
 fn sum_after(seconds: u64, members: &[&Attached]) -> Observers {
     let sent = |attached: &&Attached| {
-        attached.tell(clock::now().plus(Span::from_secs(seconds)));
+        attached.tell(clock::now().plus(Span::from_secs(seconds)), |_| false);
         Some(ObserverList::of_bytes(&attached.told().bytes?).expect("valid"))
     };
     let lists: Vec<_> = members.iter().filter_map(sent).collect();
@@ -51,7 +51,7 @@ fn two_servers_with_one_name_are_a_problem_and_either_can_stay() {
     let attached = Attached::default();
     attached.add("web-1", 1, report(true, None));
     let second = attached.add("web-1", 2, report(true, None));
-    attached.tell(clock::now());
+    attached.tell(clock::now(), |_| false);
     assert_eq!(attached.told().list.troubled, [("web-1".to_owned(), SHARED.to_owned())]);
     attached.set("web-1", second, None);
     assert_eq!(count(&attached), 1);
@@ -116,7 +116,7 @@ fn an_observer_is_not_called_gone_while_it_may_be_at_another_member() {
     let (alpha, beta) = (Attached::default(), Attached::default());
     alpha.set("web", alpha.add("web", 1, report(true, None)), None);
     let ended = lock(&alpha.present).gone["web"].at;
-    alpha.tell(ended);
+    alpha.tell(ended, |_| false);
     assert_eq!(alpha.told().bytes, None, "the next member has not told yet");
     for number in 0..4_000 {
         beta.add(&format!("observer-{number}"), 1, report(true, None));
@@ -130,4 +130,12 @@ fn the_list_of_an_earlier_version_is_understood() {
     let earlier = to_bytes(&(2_u32, 1_u32, vec![("b", "full")], vec!["a", "b"]));
     let all = sum([("alpha".to_owned(), &ObserverList::of_bytes(&earlier).expect("valid"))]);
     assert_eq!((all.attached, all.in_trouble, all.to_look_at()), (2, 1, vec!["b"]));
+}
+
+#[test]
+fn an_observer_that_has_moved_is_not_gone_when_its_next_member_is() {
+    let alpha = Attached::default();
+    alpha.set("web", alpha.add("web", 1, report(true, None)), None);
+    alpha.tell(clock::now().plus(MOVES_WITHIN), |name| name == "web");
+    assert_eq!(sum_after(11, &[&alpha]).gone, []);
 }

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use control::model;
-use election::{Members, NodeId};
+use election::Members;
 
 use super::Background;
 use crate::config::is_own_copy;
@@ -30,10 +30,7 @@ impl Background {
             let list = bytes.and_then(|bytes| ObserverList::of_bytes(bytes).ok());
             lists.extend(list.map(|list| (name.to_string(), Arc::new(list))));
         }
-        let mut all = sum(lists.iter().map(|(member, list)| (member.clone(), &**list)));
-        // It has left to become a member.
-        all.gone.retain(|it| members.find(&NodeId::new(&it.name)).is_none());
-        all
+        sum(lists.iter().map(|(member, list)| (member.clone(), &**list)))
     }
 
     /// Returns the list of the observers of this member, for the others.
