@@ -176,7 +176,9 @@ impl Node {
             self.note(Note::DiskRefused);
         }
         for id in unanswered {
-            let error = CommandError::TryAgain("the state directory refused to write the change");
+            let error = CommandError::TryAgain(
+                "the state directory refused to write the change, so that server cannot lead: repair its disk",
+            );
             self.outbox.push(0, Effect::Answer { id, answer: Answer::Refused(error) });
         }
         let durable = self.hard.term;

@@ -22,6 +22,7 @@ use election::{ClusterId, ClusterState, HardState, Member, NodeId, Span};
 use nix::errno::Errno;
 use nix::fcntl::{Flock, FlockArg};
 
+pub use self::shortage::HAS_TO_WRITE;
 use super::state_file::{self, MAX_FILE, StateFileError, Stored};
 use crate::clock;
 use crate::journal;

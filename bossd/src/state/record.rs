@@ -57,7 +57,7 @@ pub fn other_data(bytes: &[u8]) -> Option<&'static str> {
     let is_blank = bytes.iter().all(|byte| *byte == 0 || byte.is_ascii_whitespace());
     (!is_ours && !is_blank).then_some(
         "the object has data that bossd has not written: use another key. If nothing needs that data, \
-         delete the object",
+         delete the object, and run `bossctl reload` on the boss",
     )
 }
 

@@ -54,6 +54,15 @@ pub(super) fn advice(status: &Status) -> Option<String> {
              cluster.toml of this server"
         ));
     }
+    let cannot_write = |it: &&Member| it.connected && it.vote_lost.as_deref() == Some(CANNOT_WRITE);
+    let running = status.members.iter().filter(is_lost).filter(cannot_write);
+    let running: Vec<_> = running.map(|it| it.name.as_str()).collect();
+    if running.len() >= missing as usize {
+        let names = running.join(", ");
+        return Some(format!(
+            "free some space on the disk of {names}, or repair it: the log says why"
+        ));
+    }
     Some(format!(
         "bring back {some}{names}. Only if that is impossible for good, `bossctl force-new-cluster` \
          on a voter makes that server go on without them"
@@ -69,6 +78,8 @@ fn record_of_former_servers(status: &Status) -> Option<&str> {
     Some(&record.name)
 }
 
+/// Why the vote of a member with a full or broken disk does not count.
+pub(super) const CANNOT_WRITE: &str = "it cannot write its state file: look at its disk";
 /// Why the vote of a member with a new state directory does not count.
 pub(super) const OTHER_STATE: &str = "it has another state directory";
 
@@ -126,6 +137,14 @@ mod tests {
         assert!(three.contains("`bossctl force-new-cluster`"), "{three}");
         assert!(advised(&["a", "b"], 1).starts_with("bring back b. Only if"));
         assert!(advised(&["a", "b", "c", "d", "e"], 1).starts_with("bring back 2 of b, c, d, e."));
+    }
+
+    #[test]
+    fn a_server_that_only_lacks_room_on_its_disk_is_not_to_be_brought_back() {
+        let mut status = status(&["a", "b", "c"], 2);
+        (status.members[1].vote_lost, status.quorum.connected) = (Some(CANNOT_WRITE.to_owned()), 1);
+        let told = advice(&status).expect("told");
+        assert!(told.starts_with("free some space on the disk of b,"), "{told}");
     }
 
     #[test]

@@ -9,6 +9,9 @@ use nix::sys::statvfs::{FsFlags, statvfs};
 
 use super::STATE;
 
+/// A part of the warning. Other members recognise it by this, so it must stay the same.
+pub const HAS_TO_WRITE: &str = "and bossd has to write there when the boss changes";
+
 /// Why the file system of the state directory is likely to refuse a write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Shortage {
@@ -55,10 +58,7 @@ impl Shortage {
             Self::Space => ("is full", "free some space"),
             Self::Inodes => ("has no free inode", "remove some files"),
         };
-        format!(
-            "the disk of {} {state}, and bossd has to write there when the boss changes: {remedy}",
-            directory.display()
-        )
+        format!("the disk of {} {state}, {HAS_TO_WRITE}: {remedy}", directory.display())
     }
 }
 

@@ -1,12 +1,13 @@
 //! Predicts what would happen if the boss died now: which node would take over, and how soon.
 
-use control::model::Member;
+use control::model::{Member, Status};
 use election::{Claim, ClusterState, Timing, WhenAllFail};
 
 use super::{ExplainedNode, store_grounds};
 use crate::elector::view::posture::detached;
 use crate::elector::view::roles::is_attached;
 use crate::elector::view::store_status;
+use crate::state::directory::HAS_TO_WRITE;
 
 pub(super) fn if_lost(about: &ExplainedNode<'_>) -> String {
     let status = about.status;
@@ -74,13 +75,31 @@ pub(super) fn if_lost(about: &ExplainedNode<'_>) -> String {
             let (more, why) = store_grounds::delay(about, boss).unwrap_or_default();
             let worst = worst.plus(more);
             let provided = store_grounds::condition(about, next.as_str()).unwrap_or_default();
+            let disks = disks(status, boss, next.as_str(), left - needed).unwrap_or_default();
             format!(
                 "{if_it_died}, {next} would take over: its promote hooks would begin within \
-                 {worst}{why}{provided}"
+                 {worst}{why}{provided}{disks}"
             )
         }
         None => format!("{if_it_died}, {next} is the next to become boss"),
     }
+}
+
+/// Returns the clause for a takeover that needs a disk which is likely to refuse a write. `spare` is the
+/// number of votes that it does not need.
+fn disks(status: &Status, boss: &str, next: &str, spare: usize) -> Option<String> {
+    let is_short = |name: &&str| {
+        let of_it = format!("{name}: ");
+        status.alarms.iter().any(|it| it.text.starts_with(&of_it) && it.text.contains(HAS_TO_WRITE))
+    };
+    let voters = status.members.iter().filter(|it| it.votes_now() && it.name != boss);
+    let short: Vec<_> = voters.map(|it| it.name.as_str()).filter(is_short).collect();
+    (short.contains(&next) || short.len() > spare).then(|| {
+        format!(
+            "; but that may fail, because the disk of {} is full or read-only",
+            short.join(", ")
+        )
+    })
 }
 
 /// W2: a successor waits for the fence window that the boss got at its promotion.

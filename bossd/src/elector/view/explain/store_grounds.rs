@@ -178,6 +178,10 @@ mod tests {
         let text = "alpha cannot use gamma: 403".to_owned();
         let told = if_beta_died(|it| it.alarms.push(Alarm { level: Level::Degraded, text }));
         assert_eq!(told, "if beta died now, no node could become boss: alpha cannot use gamma");
+        let text =
+            format!("alpha: the disk of /x is full, {}", crate::state::directory::HAS_TO_WRITE);
+        let full = if_beta_died(|it| it.alarms.push(Alarm { level: Level::Degraded, text }));
+        assert!(full.ends_with("because the disk of alpha is full or read-only"), "{full}");
         let cut = if_beta_died(|status| {
             status.members[0].connected = false;
             status.members[2].store = Some(StoreStatus { in_use: true, ..StoreStatus::default() });

@@ -16,9 +16,10 @@ pub(super) fn unusable(status: &Status) -> Option<(Level, String)> {
     let (tie, node) = (&member.name, &status.node);
     if store.broke_its_word {
         let text = format!(
-            "{}a promise or a change that it had confirmed to {node} is gone. Was it deleted, or \
-             restored from a backup, or does it have several copies? It has no vote until both servers \
-             have been connected for some seconds",
+            "{}a promise or a change that it had confirmed to {node} is gone. Was it deleted, \
+             overwritten or restored from a backup, or does it have several copies? It has no vote until \
+             both servers have been connected for some seconds. If they are and this stays, run `bossctl \
+             reload` on the boss",
             broke_its_word(tie)
         );
         return Some((Unsafe, text));

@@ -12,7 +12,7 @@ use crate::elector::view::picture::Background;
 use crate::elector::view::picture::healths::REPORTS_WITHIN;
 use crate::elector::view::store_status;
 use crate::elector::view::versions::FIRST;
-use crate::elector::view::votes::OTHER_STATE;
+use crate::elector::view::votes::{CANNOT_WRITE, OTHER_STATE};
 
 impl Background {
     /// Returns a member as this node sees it.
@@ -159,7 +159,7 @@ impl Background {
             let told = self.healths.of(name).is_none_or(|health| health.stores_votes);
             told && peer.and_then(|peer| peer.facts).is_none_or(|facts| facts.disk_ok)
         };
-        (!stores_votes).then(|| "it cannot write its state file: look at its disk".to_owned())
+        (!stores_votes).then(|| CANNOT_WRITE.to_owned())
     }
 }
 
