@@ -9,6 +9,7 @@ use control::task::TasksReply;
 use ratatui::style::Color;
 
 use super::*;
+use crate::screen::keys::Press;
 use crate::screen::tests::{letters, paints};
 
 /// 2026-09-21 14:16:40 UTC.
@@ -162,6 +163,30 @@ fn a_boss_that_does_not_act_yet_is_no_boss() {
     Arc::make_mut(&mut heard.status).boss = None;
     let text = letters(&drawn(&picture(&heard), false, 80, 24));
     assert!(text.contains("\nno boss | votes 2 of 3"), "{text}");
+}
+
+#[test]
+fn many_observers_have_sums_and_a_filter_that_keeps_the_chosen_one() {
+    let mut heard = heard();
+    let status = Arc::make_mut(&mut heard.status);
+    let observer = Member { kind: Kind::Observer, voter: false, ..status.members[0].clone() };
+    for number in 0..297 {
+        let (name, connected) = (format!("db-{number}"), number != 250);
+        status.members.push(Member { name, connected, ..observer.clone() });
+    }
+    (status.observers.attached, status.observers.in_trouble) = (700, 1);
+    status.observers.also_troubled = vec!["web-7".to_owned()];
+    let text = letters(&drawn(&picture(&heard), false, 160, 50));
+    for fact in ["297 observers, 1 with a problem", "700 attached observers", "look at web-7"] {
+        assert!(text.contains(fact), "{fact} is not in {text}");
+    }
+
+    let mut filter = Filter::default();
+    filter.begin();
+    assert!(b"250".iter().all(|byte| filter.take(Press::Byte(*byte)).is_none()));
+    let (members, at) = listed(&heard.status, "db-3", &filter);
+    let names: Vec<_> = members.iter().map(|member| member.name.as_str()).collect();
+    assert_eq!((names, at), (vec!["alpha", "beta", "gamma", "db-250", "db-3"], 4));
 }
 
 #[test]
