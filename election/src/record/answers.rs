@@ -11,7 +11,7 @@ use super::proxy::{Cover, Failures, Found, Known, Outstanding, Proxy, Purpose, S
 use super::{Record, StoreAnswer, Tag};
 
 /// For how long a failed write counts although reads succeed. Some stores let a server only read.
-const WRITE_FAILED: Span = Span::from_secs(60);
+pub(super) const WRITE_FAILED: Span = Span::from_secs(60);
 /// After so many failures the store counts as lost.
 const AWAY: u32 = 3;
 

@@ -10,6 +10,7 @@ use crate::mutant::Mutant;
 use crate::node::{Mode, Node};
 
 use super::Record;
+use super::answers::WRITE_FAILED;
 use super::proxy::{Found, Proxy, Purpose};
 
 /// N8: how long the others have to answer again before the record is released.
@@ -69,6 +70,7 @@ impl Proxy {
             (false, _) if self.is_stale => Span::ZERO,
             (false, _) if self.broken.is_some() => WHILE_BROKEN,
             (false, _) if self.is_another_life() => UNTIL_BOUND,
+            (false, _) if self.failures.of_write => WRITE_FAILED,
             (false, _) => RARELY,
         };
         let again = node.promise.until.minus(BEFORE_CAMPAIGN);
@@ -134,7 +136,9 @@ impl Proxy {
             let is_old = since.plus(HOURLY).over_when_both(now) || self.outdated_at.is_some();
             // N10: the other server may have seen it lose a write, and waits for a higher term.
             let is_behind = record.term < leader.term;
-            if is_covered || record.promise.is_some() || !knows_itself || is_old || is_behind {
+            // N7: only a write shows that writes work again.
+            let is_due = is_old || is_behind || self.failures.of_write;
+            if is_covered || record.promise.is_some() || !knows_itself || is_due {
                 let next = Record { promise: None, ..led(node, leader.term, record) };
                 self.write(now, node, Purpose::Release, next);
             }

@@ -16,7 +16,7 @@ use super::{Record, RecordPromise, StoreOrder, StoreRequest, StoreView, Tag};
 
 /// The proxy advances at least this often.
 const LONGEST_REST: Span = Span::from_secs(1);
-/// The pause after a failed request. It doubles with each further one.
+/// The pause after a failed request. It doubles with each further one, up to 12.8 s.
 const AFTER_FAILURE: Span = Span::from_millis(50);
 /// How many writes without a known result are remembered.
 const MOST_WRITES: usize = 8;
@@ -268,7 +268,7 @@ impl Proxy {
 
     fn free_at(&self, urgent: bool) -> Moment {
         let Some(doubled) = self.failures.count.checked_sub(1) else { return Moment::default() };
-        let most = if urgent { 4 } else { 10 };
+        let most = if urgent { 4 } else { 8 };
         self.failures.last.plus(AFTER_FAILURE.times(1 << doubled.min(most)))
     }
 
