@@ -19,6 +19,13 @@ def peer(job, **more):
     return Peer(target, job["source"], job["server_name"], **{**own, **more})
 
 
+def goes_on(job, started, count):
+    """A flood lasts for the seconds of its job. On a busy machine it lasts up to five times as long,
+    until its count has reached the job's "at_least"."""
+    limit = job["seconds"] * (1 if count >= job.get("at_least", 0) else 5)
+    return time.monotonic() < started + limit
+
+
 def hello(job):
     number = random.getrandbits(63) | 1
     body = wire.hello(
@@ -89,8 +96,8 @@ def endless(job):
         more = it.quic.get_next_available_stream_id(is_unidirectional=True)
         it.quic.send_stream_data(more, b"\0\0")
         sent["streams"] += 1
-    end = time.monotonic() + job["seconds"]
-    while time.monotonic() < end and it.closed is None:
+    started = time.monotonic()
+    while goes_on(job, started, sent["datagrams"] + sent["stream"]) and it.closed is None:
         if job.get("datagrams"):
             for _ in range(20):
                 it.quic.send_datagram_frame(note)
@@ -118,7 +125,7 @@ def half_open(job):
     if "marker" in job:
         # The marker tells the test that the flood has begun.
         open(job["marker"], "w").close()
-    while time.monotonic() < started + job["seconds"]:
+    while goes_on(job, started, begun):
         # Use a few hundred source ports: a table keyed by address and port sees as many hosts.
         sock = socket.socket(socket.AF_INET, socket.SOCK_DGRAM)
         sock.bind((job["source"], 0))
@@ -142,7 +149,7 @@ def half_open(job):
 def proved_half_open(job):
     """Proves its address and then begins handshakes that never go on."""
     begun, proved, started, open_ones = 0, 0, time.monotonic(), []
-    while time.monotonic() < started + job["seconds"]:
+    while goes_on(job, started, proved):
         it = peer(job)
         it.connect()
         it.until(lambda: it.retried, 0.2)
@@ -158,7 +165,7 @@ def handshakes(job):
     """Whole handshakes as fast as one client can, several at a time; none can come to an end."""
     begun, shaken, closed, started, open_ones = 0, 0, 0, time.monotonic(), []
     reasons = {}
-    while time.monotonic() < started + job["seconds"]:
+    while goes_on(job, started, closed):
         while len(open_ones) < 20:
             it = peer(job)
             it.connect()
@@ -187,7 +194,7 @@ def flood(job):
     short = [b"\x40" + os.urandom(60) for _ in range(50)]
     all_of_them = noise + versions + short
     target, sent, answers, started = ("127.0.0.1", job["port"]), 0, 0, time.monotonic()
-    while time.monotonic() < started + job["seconds"]:
+    while goes_on(job, started, sent):
         # Limit the rate, so that the flood is the same on every machine. A faster machine could
         # fill the buffer of any socket.
         time.sleep(max(0, started + sent / job["a_second"] - time.monotonic()))

@@ -150,14 +150,7 @@ impl Bed {
         let mut lines = vec![what.to_owned()];
         for (index, seen) in self.seen().iter().enumerate() {
             let node = self.node(index);
-            let state = match seen {
-                Seen::Down => "down".to_owned(),
-                Seen::Silent => "silent".to_owned(),
-                Seen::Up(status) => {
-                    format!("{:?}, {:?}", status.this.phase, status.posture.reasons)
-                }
-            };
-            lines.push(format!("{}: {state}", node.name));
+            lines.push(format!("{}: {}", node.name, state(seen)));
             let log = node.log_tail(LOG_LINES);
             let problems =
                 log.lines().filter(|line| line.contains("WARN") || line.contains("ERROR"));
@@ -303,6 +296,28 @@ pub fn until<T>(what: &str, found: impl FnMut() -> Option<T>) -> T {
 /// The same with short pauses throughout, to see each renewal of a lease or its last moments.
 pub fn until_closely<T>(what: &str, found: impl FnMut() -> Option<T>) -> T {
     poll(BETWEEN_LOOKS, found).unwrap_or_else(|| in_vain(what))
+}
+
+/// The same for a condition on the statuses that `look` returns. A failure shows the last ones, because
+/// CI may show no more than its message.
+pub fn until_seen<T>(
+    what: &str,
+    look: impl Fn() -> Vec<Seen>,
+    mut found: impl FnMut(&[Seen]) -> Option<T>,
+) -> T {
+    poll(LONGEST_PAUSE, || found(&look())).unwrap_or_else(|| {
+        let seen = look();
+        let states = seen.iter().enumerate().map(|(host, it)| format!("\n{host}: {}", state(it)));
+        in_vain(&format!("{what}{}", states.collect::<String>()))
+    })
+}
+
+fn state(seen: &Seen) -> String {
+    match seen {
+        Seen::Down => "down".to_owned(),
+        Seen::Silent => "silent".to_owned(),
+        Seen::Up(status) => format!("{:?}, {:?}", status.this.phase, status.posture.reasons),
+    }
 }
 
 fn in_vain(what: &str) -> ! {

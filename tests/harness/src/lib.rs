@@ -15,7 +15,7 @@ pub mod python;
 mod stalling;
 pub mod store;
 
-pub use bed::{Acting, Bed, Seen, acting, agreed, plan, until, until_closely};
+pub use bed::{Acting, Bed, Seen, acting, agreed, plan, until, until_closely, until_seen};
 pub use binaries::{bossctl, bossd, cargo, first_bossd, witness};
 pub use clock::boot_ns;
 pub use judge::{Edge, Line};

@@ -12,7 +12,7 @@ use std::time::Duration;
 use control::client::Client;
 use control::model::Status;
 use harness::judge::{Effect, HOST_DIED, judge, parse};
-use harness::{Acting, Seen, agreed, boot_ns, until};
+use harness::{Acting, Seen, agreed, boot_ns, until_seen};
 use network::{Lan, address};
 
 use crate::installed::with_package;
@@ -237,22 +237,27 @@ impl Site {
         self.machines[host].reboots();
     }
 
+    /// Waits until the statuses of all nodes match a condition.
+    pub fn until<T>(&self, what: &str, found: impl FnMut(&[Seen]) -> Option<T>) -> T {
+        until_seen(what, || self.seen(), found)
+    }
+
     /// Waits for a boss that all running nodes agree on.
     pub fn boss(&self) -> Acting {
-        until("a boss that all running nodes agree on", || agreed(&self.seen()))
+        self.until("a boss that all running nodes agree on", agreed)
     }
 
     /// Waits for a boss with a later epoch.
     pub fn boss_after(&self, before: &Acting) -> Acting {
-        until(&format!("a boss after {before:?}"), || {
-            agreed(&self.seen()).filter(|acting| acting.epoch > before.epoch)
+        self.until(&format!("a boss after {before:?}"), |seen| {
+            agreed(seen).filter(|acting| acting.epoch > before.epoch)
         })
     }
 
     /// Waits until all running nodes agree on this boss.
     pub fn agree_on(&self, boss: &Acting) {
-        until(&format!("all agree on {boss:?}"), || {
-            agreed(&self.seen()).filter(|acting| acting == boss).map(drop)
+        self.until(&format!("all agree on {boss:?}"), |seen| {
+            agreed(seen).filter(|acting| acting == boss).map(drop)
         });
     }
 

@@ -3,21 +3,33 @@
 
 use harness::until;
 use nix::sys::signal::{Signal, kill};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::client::attack;
 use crate::siege::{ELSEWHERE, MEMBERS, Siege, VICTIM};
 
 const SECONDS: u64 = 4;
 
+/// Creates the job for a flood. On a busy machine it goes on until it has this size.
+fn flood(siege: &Siege, attack: &str, source: &str, at_least: u64) -> Value {
+    let mut job = siege.job(attack, source);
+    job["seconds"] = json!(SECONDS);
+    job["at_least"] = json!(at_least);
+    job
+}
+
+/// Checks by this count of the attacker that the flood had its size.
+fn has_reached(job: &Value, seen: &Value, count: &str) {
+    assert!(seen[count].as_u64() >= job["at_least"].as_u64(), "hardly a flood: {seen}");
+}
+
 #[test]
 fn datagrams_that_are_no_quic() {
     let Some(siege) = Siege::of_three("datagrams_that_are_no_quic") else { return };
-    let mut job = siege.job("flood", ELSEWHERE);
-    job["seconds"] = json!(SECONDS);
+    let mut job = flood(&siege, "flood", ELSEWHERE, 10_000);
     job["a_second"] = json!(100_000);
     let seen = attack(&job);
-    assert!(seen["sent"].as_u64().is_some_and(|sent| sent > 10_000), "hardly a flood: {seen}");
+    has_reached(&job, &seen, "sent");
     siege.stands(&seen);
 }
 
@@ -25,10 +37,9 @@ fn datagrams_that_are_no_quic() {
 fn thousands_of_half_open_handshakes_from_elsewhere() {
     let name = "thousands_of_half_open_handshakes_from_elsewhere";
     let Some(siege) = Siege::of_three(name) else { return };
-    let mut job = siege.job("half_open", ELSEWHERE);
-    job["seconds"] = json!(SECONDS);
+    let job = flood(&siege, "half_open", ELSEWHERE, 3_000);
     let seen = attack(&job);
-    assert!(seen["begun"].as_u64().is_some_and(|begun| begun > 3_000), "hardly a flood: {seen}");
+    has_reached(&job, &seen, "begun");
     assert!(seen["answers"].as_u64().is_some_and(|count| count > 0), "no node answered: {seen}");
     siege.stands(&seen);
 }
@@ -37,8 +48,7 @@ fn thousands_of_half_open_handshakes_from_elsewhere() {
 fn thousands_of_half_open_handshakes_under_a_members_address() {
     let name = "thousands_of_half_open_handshakes_under_a_members_address";
     let Some(mut siege) = Siege::of_three(name) else { return };
-    let mut job = siege.job("half_open", MEMBERS);
-    job["seconds"] = json!(SECONDS);
+    let mut job = flood(&siege, "half_open", MEMBERS, 3_000);
     job["different"] = json!(1_500);
     let marker = siege.bed.dir().join("the-flood-has-begun");
     job["marker"] = json!(marker);
@@ -54,7 +64,7 @@ fn thousands_of_half_open_handshakes_under_a_members_address() {
         println!("FIGURES {name}: a member came back during the attack: {during}");
         attacker.join().expect("the attacker ends by itself")
     });
-    assert!(seen["begun"].as_u64().is_some_and(|begun| begun > 3_000), "hardly a flood: {seen}");
+    has_reached(&job, &seen, "begun");
     siege.stands(&seen);
 }
 
@@ -62,14 +72,13 @@ fn thousands_of_half_open_handshakes_under_a_members_address() {
 fn half_open_handshakes_that_proved_their_address() {
     let name = "half_open_handshakes_that_proved_their_address";
     let Some(siege) = Siege::of_three(name) else { return };
-    let mut job = siege.job("proved_half_open", ELSEWHERE);
-    job["seconds"] = json!(SECONDS);
+    let job = flood(&siege, "proved_half_open", ELSEWHERE, 50);
     let seen = attack(&job);
-    assert!(seen["proved"].as_u64().is_some_and(|proved| proved > 50), "{seen}");
+    has_reached(&job, &seen, "proved");
     let line = siege.bed.logged(VICTIM, "turned away a connection from 127.0.0.66");
     assert!(line.contains("firewall"), "{line}");
     let lines = siege.log().into_iter().filter(|line| line.contains("turned away")).count();
-    assert!(lines <= 3, "{lines} lines in {SECONDS} seconds");
+    assert!(lines <= 3, "{lines} lines for {seen}");
     println!("LOG {line}");
     siege.stands(&seen);
 }
@@ -77,11 +86,9 @@ fn half_open_handshakes_that_proved_their_address() {
 #[test]
 fn whole_handshakes_without_end() {
     let Some(siege) = Siege::of_three("whole_handshakes_without_end") else { return };
-    let mut job = siege.job("handshakes", ELSEWHERE);
-    job["seconds"] = json!(SECONDS);
+    let job = flood(&siege, "handshakes", ELSEWHERE, 100);
     let seen = attack(&job);
-    let (begun, closed) = (seen["begun"].as_u64(), seen["closed"].as_u64());
-    assert!(begun > Some(100) && closed > Some(50), "{seen}");
+    has_reached(&job, &seen, "closed");
     let refused = seen["reasons"]["2: "].as_u64().unwrap_or(0);
     assert!(refused > 0, "none was turned away: {seen}");
     siege.stands(&seen);

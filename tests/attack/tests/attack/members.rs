@@ -73,9 +73,11 @@ fn sends(siege: &Siege, job: &Value) -> Value {
 #[test]
 fn a_stream_without_end() {
     let Some(siege) = Siege::without_gamma("a_stream_without_end") else { return };
-    let seen = sends(&siege, &as_gamma(&siege, "endless"));
+    let mut job = as_gamma(&siege, "endless");
+    job["at_least"] = json!(4 << 20);
+    let seen = sends(&siege, &job);
     let sent = seen["sent"]["stream"].as_u64();
-    assert!(sent.is_some_and(|sent| sent > 4 << 20), "hardly endless: {seen}");
+    assert!(sent.is_some_and(|sent| sent >= 4 << 20), "hardly endless: {seen}");
     siege.stands(&seen);
 }
 
@@ -93,8 +95,9 @@ fn datagrams_without_end() {
     let Some(siege) = Siege::without_gamma("datagrams_without_end") else { return };
     let mut job = as_gamma(&siege, "endless");
     job["datagrams"] = json!(true);
+    job["at_least"] = json!(5_000);
     let seen = sends(&siege, &job);
     let sent = seen["sent"]["datagrams"].as_u64();
-    assert!(sent.is_some_and(|sent| sent > 5_000), "hardly a flood: {seen}");
+    assert!(sent.is_some_and(|sent| sent >= 5_000), "hardly a flood: {seen}");
     siege.stands(&seen);
 }

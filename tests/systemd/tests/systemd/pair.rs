@@ -42,9 +42,8 @@ END
 
 /// Waits until the other server could take over at once.
 fn ready(site: &Site) -> Acting {
-    until("a record with a vote and without a promise", || {
-        let seen = site.seen();
-        let boss = agreed(&seen)?;
+    site.until("a record with a vote and without a promise", |seen| {
+        let boss = agreed(seen)?;
         let all_run = seen.iter().all(|seen| seen.status().is_some());
         (all_run && is_free(seen[boss.index].status()?)).then_some(boss)
     })
