@@ -319,7 +319,8 @@ impl Driver {
             DriverEvent::Store(news) => self.handle_store(news),
             DriverEvent::Operator(Request::Say(request)) => self.handle_say(request),
             DriverEvent::Operator(request) => {
-                self.forwards.take(request, &mut self.node, &self.peers, self.background.me());
+                let full = self.background.full_disks();
+                self.forwards.take(request, &mut self.node, &self.peers, &full);
             }
             DriverEvent::Reload(request) => self.handle_reload_asked(request),
             DriverEvent::Checked(checked) => self.handle_checked(checked),

@@ -1,6 +1,7 @@
 //! Operators' commands. The leader carries them out. Any other node forwards them to the leader
 //! over the peer connections, and the answer returns the same way.
 
+mod disks;
 #[cfg(test)]
 mod first_release;
 pub(super) mod members;
@@ -15,6 +16,7 @@ use election::{Answer, Command, CommandError, Node, NodeId};
 use tokio::sync::oneshot;
 use tracing::{debug, info};
 
+pub(super) use disks::FullDisks;
 pub use members::MemberOrder;
 pub use order::{ClusterCommand, CommandReport, ForwardedOrder, core_command};
 pub use preview::Foreseen;
@@ -61,10 +63,16 @@ impl Forwards {
     }
 
     /// Handles a request from this node's control socket.
-    pub(super) fn take(&mut self, request: Request, node: &mut Node, peers: &Peers, me: &NodeId) {
+    pub(super) fn take(
+        &mut self,
+        request: Request,
+        node: &mut Node,
+        peers: &Peers,
+        full: &FullDisks,
+    ) {
         let ControlRequest { command, by, reply } = match request {
             Request::Change(change) => change,
-            Request::Preview(preview) => return self.take_preview(preview, node, peers, me),
+            Request::Preview(preview) => return self.take_preview(preview, node, peers, full),
             // The driver sends messages itself, because they need no leader.
             Request::Say(_) => return,
         };
@@ -72,7 +80,7 @@ impl Forwards {
         if reply.is_closed() {
             return;
         }
-        match self.carry_out(&command, node, peers) {
+        match self.carry_out(&command, node, peers, full) {
             CommandOutcome::Answered(result) => {
                 let _ = reply.send(result);
             }
@@ -178,6 +186,7 @@ impl Forwards {
         order: ForwardedOrder,
         node: &mut Node,
         peers: &Peers,
+        full: &FullDisks,
     ) {
         let ForwardedOrder { id, command, uid } = order;
         self.remove_abandoned();
@@ -187,7 +196,7 @@ impl Forwards {
             let text = "this command cannot be forwarded to another node";
             return report(peers, peer, id, Err(Refusal::new(RefusalKind::Refused, text)));
         }
-        match self.carry_out(&command, node, peers) {
+        match self.carry_out(&command, node, peers, full) {
             CommandOutcome::Answered(result) => report(peers, peer, id, result),
             CommandOutcome::Later { id: own, done } => {
                 self.waiting.insert(own, PendingCommand::Peer { node: peer.to_owned(), id, done });
@@ -215,6 +224,7 @@ impl Forwards {
         command: &ClusterCommand,
         node: &mut Node,
         peers: &Peers,
+        full: &FullDisks,
     ) -> CommandOutcome {
         // The current second does not count, so that nothing ends too early.
         let order = match core_command(command, clock::wall_s() + 1) {
@@ -236,6 +246,9 @@ impl Forwards {
         if matches!(command, ClusterCommand::Member(_))
             && let Some(refusal) = conflict(&order, &before, |member| peers.features(member))
         {
+            return CommandOutcome::Answered(Err(refusal));
+        }
+        if let Some(refusal) = full.judge(&order, &before, &mut node.preview(now, &order)) {
             return CommandOutcome::Answered(Err(refusal));
         }
         let done = done(&order, &before);

@@ -44,11 +44,12 @@ impl Driver {
                 self.pictured = None;
             }
             Received::Command(order) if is_member => {
-                self.forwards.take_order(peer, order, &mut self.node, &self.peers);
+                let full = self.background.full_disks();
+                self.forwards.take_order(peer, order, &mut self.node, &self.peers, &full);
             }
             Received::Preview(order) if is_member => {
-                let me = self.background.me();
-                Forwards::answer_preview(peer, &order, &self.node, &self.peers, me);
+                let full = self.background.full_disks();
+                Forwards::answer_preview(peer, &order, &self.node, &self.peers, &full);
             }
             Received::AskMembers if is_member => self.send_member_list(peer),
             Received::MemberList { version, members, is_committed } => {

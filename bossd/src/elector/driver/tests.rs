@@ -321,7 +321,7 @@ async fn a_cluster_is_not_founded_anew_beside_a_member_that_refuses_this_node() 
     let (reply, mut answer) = oneshot::channel();
     let (command, by) = (ClusterCommand::FoundAnew, Caller { uid: 0, pid: None });
     let request = Request::Change(ControlRequest { command, by, reply });
-    driver.forwards.take(request, &mut driver.node, &driver.peers, driver.background.me());
+    driver.forwards.take(request, &mut driver.node, &driver.peers, &driver.background.full_disks());
     let refusal = answer.try_recv().expect("answered").expect_err("alpha is running");
     assert!(refusal.text.starts_with("alpha refuses this node"), "{refusal}");
 }

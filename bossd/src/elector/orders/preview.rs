@@ -7,7 +7,7 @@ use election::{Command, CommandError, Node, NodeId};
 use serde::{Deserialize, Serialize};
 
 use super::order::{self, ClusterCommand, ForwardedOrder, core_command, kind_of};
-use super::{Forwards, PendingCommand};
+use super::{Forwards, FullDisks, PendingCommand};
 use crate::clock;
 use crate::elector::control::PreviewRequest;
 use crate::elector::peers::wire::kind;
@@ -113,14 +113,14 @@ impl Forwards {
         request: PreviewRequest,
         node: &Node,
         peers: &Peers,
-        me: &NodeId,
+        full: &FullDisks,
     ) {
         let PreviewRequest { command, by, reply } = request;
         self.remove_abandoned();
         if reply.is_closed() {
             return;
         }
-        match preview_command(&command, node, me) {
+        match preview_command(&command, node, full) {
             Err(NotLeader(Some(leader))) => {
                 self.next += 1;
                 let order = ForwardedOrder { id: self.next, command, uid: by.uid };
@@ -145,10 +145,10 @@ impl Forwards {
         order: &ForwardedOrder,
         node: &Node,
         peers: &Peers,
-        me: &NodeId,
+        full: &FullDisks,
     ) {
         let result =
-            preview_command(&order.command, node, me).unwrap_or_else(|NotLeader(leader)| {
+            preview_command(&order.command, node, full).unwrap_or_else(|NotLeader(leader)| {
                 Err(order::refusal(&CommandError::NotLeader(leader)))
             });
         let foreseen = Foreseen::new(order.id, result);
@@ -175,22 +175,26 @@ struct NotLeader(Option<NodeId>);
 fn preview_command(
     command: &ClusterCommand,
     node: &Node,
-    me: &NodeId,
+    full: &FullDisks,
 ) -> Result<Result<Preview, Refusal>, NotLeader> {
     let wanted = match core_command(command, clock::wall_s()) {
         Ok(order) => order,
         Err(refusal) => return Ok(Err(refusal)),
     };
-    let foreseen = node.preview(clock::now(), &wanted);
+    let now = clock::now();
+    let mut foreseen = node.preview(now, &wanted);
     if let Some(CommandError::NotLeader(leader)) = foreseen.refused {
         return Err(NotLeader(leader));
     }
+    let leader = node.snapshot(now);
+    let for_disks = full.judge(&wanted, &leader, &mut foreseen);
     let Some(text) = sentence(&wanted, &foreseen) else {
         let text = "only a drain, a resignation or a switchover can be previewed";
         return Ok(Err(Refusal::new(RefusalKind::Refused, text)));
     };
     let election::Preview { refused, boss, lets_go, successor, candidates } = foreseen;
-    let refusal = refused.as_ref().map(order::refusal);
+    let text = for_disks.as_ref().map_or(text, |refusal| refusal.text.clone());
+    let refusal = refused.as_ref().map(order::refusal).or(for_disks);
     let paused = refused == Some(CommandError::Paused);
     let candidate = |(node, why_not): (NodeId, Option<String>)| {
         let why_not = why_not.or_else(|| paused.then(|| "the cluster is paused".to_owned()));
@@ -199,7 +203,7 @@ fn preview_command(
     };
     Ok(Ok(Preview {
         order: command.to_string(),
-        leader: me.to_string(),
+        leader: leader.me.to_string(),
         accepted: refusal.is_none(),
         text,
         refusal: refusal.map(|refusal| refusal.kind.name().to_owned()),

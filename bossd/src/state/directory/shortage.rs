@@ -1,8 +1,10 @@
 //! Foresees that the disk will refuse the next write. A node at rest writes nothing, so otherwise
 //! only the next failover would show it. The result is a warning and no fact for the election: a
-//! file system may have a reserve, or a quota that it does not report.
+//! file system may have a quota that it does not report.
 
-use std::fs;
+use std::fs::{self, OpenOptions};
+use std::io::{self, Read as _};
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
 use nix::sys::statvfs::{FsFlags, statvfs};
@@ -11,6 +13,9 @@ use super::STATE;
 
 /// A part of the warning. Other members recognise it by this, so it must stay the same.
 pub const HAS_TO_WRITE: &str = "and bossd has to write there when the boss changes";
+
+/// The file with which a shortage is confirmed.
+const PROBE: &str = "state.probe";
 
 /// Why the file system of the state directory is likely to refuse a write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,7 +53,9 @@ impl Shortage {
             },
             inodes: Supply { total: wide(found.files()), available: wide(found.files_available()) },
         };
-        usage.shortage(fs::metadata(directory.join(STATE)).ok()?.len())
+        let size = fs::metadata(directory.join(STATE)).ok()?.len();
+        // The numbers leave out a reserve, which this process may be allowed to use.
+        usage.shortage(size).filter(|_| !takes_file(directory, size))
     }
 
     /// Returns the problem and its remedy.
@@ -76,6 +83,19 @@ impl Usage {
     }
 }
 
+/// Returns whether a file of this size can be written to the directory.
+fn takes_file(directory: &Path, size: u64) -> bool {
+    let path = directory.join(PROBE);
+    let mut options = OpenOptions::new();
+    let file = options.create(true).truncate(true).write(true).mode(0o600).open(&path);
+    let written = file.and_then(|mut file| {
+        io::copy(&mut io::repeat(b'\n').take(size), &mut file)?;
+        file.sync_all()
+    });
+    let _ = fs::remove_file(path);
+    written.is_ok()
+}
+
 /// The width of these numbers depends on the platform.
 fn wide(number: impl Into<u64>) -> u64 {
     number.into()
@@ -84,6 +104,14 @@ fn wide(number: impl Into<u64>) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_trial_leaves_no_file() {
+        let directory = tempfile::tempdir().expect("a directory");
+        assert!(takes_file(directory.path(), 5_000));
+        assert_eq!(fs::read_dir(directory.path()).expect("ours").count(), 0);
+        assert!(!takes_file(&directory.path().join("missing"), 5_000));
+    }
 
     #[test]
     fn a_write_needs_room_for_one_more_state_and_what_is_not_counted_is_not_missing() {

@@ -91,6 +91,11 @@ impl SmallDisk {
         disk
     }
 
+    /// The same without the library. Returns `None` without the right to mount one.
+    pub(crate) fn of_state(bed: &Bed, index: usize) -> Option<Self> {
+        Some(Self::mount(bed.node(index).dir.join("state"), "256k")).filter(|disk| disk.mounted)
+    }
+
     /// Mounts it for the run directory of a node that does not run yet. Returns `None` without the
     /// right to mount one.
     pub(crate) fn of_run(bed: &Bed, index: usize) -> Option<Self> {

@@ -16,7 +16,8 @@ use crate::three;
 pub(crate) fn all_write(bed: &Bed, asked: usize, drained: usize) {
     let node = Some(bed.node(drained).name.clone());
     let reason = Some("so that there is something to write".to_owned());
-    let drain = Drain { node: node.clone(), reason, ..Drain::default() };
+    // Forced, because the leader may know of a full disk already.
+    let drain = Drain { node: node.clone(), reason, force: Some(true), ..Drain::default() };
     // If the boss itself cannot write, it gives up, and the command is lost.
     let _ = bed.client(asked).drain(&drain);
     let _ = bed.client(asked).undrain(&Undrain { node });
@@ -225,6 +226,66 @@ fn a_boss_on_a_full_disk_resigns_and_another_takes_over() {
     bed.logged(1, "this node does not vote until it can write its state");
     disk.empty(&bed, 1);
     disk_ok(&mut bed, 1, true);
+    bed.judge(Some(&after));
+}
+
+#[test]
+fn a_command_is_refused_if_a_full_disk_would_cost_the_boss() {
+    let mut bed = Bed::prepare(&three());
+    let Some(disk) = SmallDisk::of_state(&bed, 1) else {
+        println!("SKIPPED a_command_is_refused_for_a_full_disk: no right to mount a file system");
+        return;
+    };
+    bed.start_all().expect("started");
+    let boss = on(&mut bed, 1);
+    // A late write would end the boss.
+    bed.until("all have stored the same version", |seen| {
+        let versions = seen.iter().map(|it| Some(it.status()?.this.state_version));
+        let versions: Vec<_> = versions.collect::<Option<_>>()?;
+        versions.iter().all(|version| *version == versions[0]).then_some(())
+    });
+    disk.fill(&bed, 1);
+    bed.logged(1, "is full, and bossd has to write");
+    let refused = |bed: &Bed, asked, arguments: &[&str], why: &str| {
+        let (code, told) = ctl(bed, asked, arguments);
+        assert!(code == Some(1) && told.contains(why), "{arguments:?}: {code:?}: {told}");
+    };
+    refused(&bed, 0, &["pause"], "the disk of the boss beta is full or read-only");
+    bed.host_dies(2);
+    bed.until("gamma is lost", |seen| (seen[1].status()?.quorum.connected == 2).then_some(()));
+    for asked in [0, 1] {
+        for arguments in [&["switchover", "--to", "alpha", "--dry-run"][..], &["drain", "beta"]] {
+            refused(&bed, asked, arguments, "only 1 of the 2 voters");
+        }
+    }
+    bed.agree_on(&boss);
+    disk.empty(&bed, 1);
+    bed.logged(1, "is no longer full");
+    let boss = on(&mut bed, 0);
+    bed.judge(Some(&boss));
+}
+
+#[test]
+fn a_server_with_a_full_disk_is_no_successor() {
+    let mut bed = Bed::prepare(&three());
+    let Some(disk) = SmallDisk::of_state(&bed, 1) else {
+        println!("SKIPPED a_server_with_a_full_disk_is_no_successor: no right to mount");
+        return;
+    };
+    bed.start_all().expect("started");
+    let before = on(&mut bed, 0);
+    disk.fill(&bed, 1);
+    bed.until("the boss knows of the disk", |seen| {
+        let reasons = &seen[0].status()?.posture.reasons;
+        reasons.iter().any(|it| it.contains("is full") || it.contains("its disk")).then_some(())
+    });
+    let (code, told) = ctl(&bed, 2, &["switchover", "--to", "beta"]);
+    assert!(code == Some(1) && told.contains("beta cannot take over"), "{code:?}: {told}");
+    let (_, told) = ctl(&bed, 2, &["resign", "--dry-run"]);
+    assert!(told.contains("gamma would take over"), "{told}");
+    bed.client(0).resign(&Resign { force: None }).expect("gamma could");
+    let after = bed.boss_after(&before);
+    assert_eq!(after.name, "gamma");
     bed.judge(Some(&after));
 }
 

@@ -4,13 +4,22 @@ use election::NodeId;
 
 use super::Background;
 use crate::clock;
+use crate::elector::orders::FullDisks;
 use crate::elector::peers::health::{Health, LostMember};
 use crate::elector::peers::presence::PresenceReport;
+use crate::ipc::Part;
+use crate::state::directory::HAS_TO_WRITE;
 
 impl Background {
     /// Stores what another member reports about itself.
     pub fn set_health(&mut self, member: NodeId, health: Health) {
         self.healths.set(member, health, clock::now());
+    }
+
+    /// Returns the members that warn of their disk, including this one.
+    pub(in crate::elector) fn full_disks(&self) -> FullDisks {
+        let own = self.troubles.contains_key(&Part::Disk).then(|| self.me());
+        FullDisks(own.into_iter().chain(self.healths.with_alarm(HAS_TO_WRITE)).cloned().collect())
     }
 
     /// Learns what another member knows about lost members. The caller has checked that they are

@@ -1,0 +1,86 @@
+//! Beta is the boss. Alpha could take over, and gamma has the third vote.
+
+use election::{CommandError, Epoch, PeerView};
+
+use super::*;
+use crate::elector::view::explain::tests::snapshot;
+
+fn leader(gamma_is_connected: bool) -> Snapshot {
+    let mut leader = snapshot();
+    leader.boss = Some((leader.me.clone(), Epoch(7)));
+    let alpha = leader.peers[0].clone();
+    let node = NodeId::new("gamma");
+    leader.peers.push(PeerView { node, connected: gamma_is_connected, ..alpha });
+    leader
+}
+
+/// The core's preview. If the boss lets go, the first of `fit` takes over.
+fn preview(lets_go: bool, fit: &[&str]) -> Preview {
+    let candidates: Vec<_> = fit.iter().map(|name| (NodeId::new(name), None)).collect();
+    let successor = candidates.first().filter(|_| lets_go).map(|(node, _)| node.clone());
+    Preview { refused: None, boss: None, lets_go, successor, candidates }
+}
+
+fn full(name: &str) -> FullDisks {
+    FullDisks(vec![NodeId::new(name)])
+}
+
+fn drain(name: &str, force: bool) -> Command {
+    Command::Drain { node: NodeId::new(name), until: None, reason: String::new(), force }
+}
+
+fn to_alpha() -> Command {
+    Command::Switchover { to: NodeId::new("alpha") }
+}
+
+#[test]
+fn the_boss_stays_if_only_a_server_with_a_full_disk_could_take_over() {
+    let judge =
+        |command, fit| full("alpha").judge(&command, &leader(true), &mut preview(true, fit));
+    let refusal = judge(drain("beta", false), &["alpha"]).expect("refused");
+    assert_eq!(refusal.kind, RefusalKind::NobodyEligible);
+    assert!(refusal.text.starts_with("alpha cannot take over: its disk is full"), "{refusal}");
+    assert!(refusal.text.contains("--force"), "{refusal}");
+    let refusal = judge(to_alpha(), &["alpha", "gamma"]).expect("refused");
+    assert!(refusal.kind == RefusalKind::Refused && !refusal.text.contains("--force"));
+    assert_eq!(judge(drain("beta", true), &["alpha"]), None);
+    assert_eq!(judge(Command::Resign { force: true }, &["alpha"]), None);
+}
+
+#[test]
+fn a_preview_names_the_next_server_that_can_write() {
+    let mut preview = preview(true, &["alpha", "gamma"]);
+    let resign = Command::Resign { force: false };
+    assert_eq!(full("alpha").judge(&resign, &leader(true), &mut preview), None);
+    let (alpha, gamma) = (NodeId::new("alpha"), NodeId::new("gamma"));
+    assert_eq!(preview.successor, Some(gamma.clone()));
+    assert_eq!(preview.candidates, [(gamma, None), (alpha, Some(UNFIT.to_owned()))]);
+}
+
+#[test]
+fn a_full_disk_of_any_voter_stops_a_handover_only_if_no_vote_is_spare() {
+    let judge =
+        |name, leader| full(name).judge(&to_alpha(), &leader, &mut preview(true, &["alpha"]));
+    assert_eq!(judge("beta", leader(true)), None);
+    assert_eq!(judge("gamma", leader(true)), None);
+    let refusal = judge("beta", leader(false)).expect("refused");
+    assert!(refusal.text.contains("disk of beta") && refusal.text.contains("only 1 of the 2"));
+}
+
+#[test]
+fn a_boss_with_a_full_disk_takes_no_command_that_would_end_it_by_accident() {
+    let judge = |name, command| full(name).judge(&command, &leader(true), &mut preview(false, &[]));
+    let pause = || Command::Pause { until: None, reason: String::new() };
+    for command in [pause(), drain("alpha", false)] {
+        let refusal = judge("beta", command.clone()).expect("refused");
+        assert!(refusal.text.contains("it would demote"), "{refusal}");
+        assert_eq!(judge("alpha", command), None);
+    }
+    assert_eq!(judge("beta", Command::Resume), None);
+}
+
+#[test]
+fn the_refusal_of_the_core_comes_first() {
+    let mut preview = Preview { refused: Some(CommandError::NoBoss), ..preview(true, &["alpha"]) };
+    assert_eq!(full("alpha").judge(&to_alpha(), &leader(false), &mut preview), None);
+}
