@@ -1,5 +1,6 @@
-//! Tries one write beside the record, after each start and reload. A follower only reads the record, so
-//! credentials that may not write would otherwise be noticed in a failover, when it is too late.
+//! Tries one write beside the record, after each start and reload, and once an hour. A follower only reads
+//! the record, so credentials that may not write would otherwise be noticed in a failover, when it is too
+//! late.
 
 use ::store::{Failure, Store};
 use election::{Moment, Span};
@@ -7,6 +8,8 @@ use election::{Moment, Span};
 /// The pause after a trial that has failed. It doubles, up to the longest.
 const FIRST_PAUSE: Span = Span::from_secs(5);
 const LONGEST_PAUSE: Span = Span::from_secs(300);
+/// The pause after a trial that has succeeded. The permissions of a store can change at any time.
+const AFTER_SUCCESS: Span = Span::from_secs(3600);
 
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum TrialResult {
@@ -63,6 +66,7 @@ impl WriteTrial {
         match result {
             TrialResult::MayWrite => {
                 (self.trouble, self.failures) = (None, 0);
+                self.due.get_or_insert(now.plus(AFTER_SUCCESS));
                 return;
             }
             // A single write without an answer says little.
@@ -102,7 +106,8 @@ mod tests {
         assert_eq!(trial.trouble(), Some("a write fails: no answer"));
         assert!(!trial.begins(at(15)) && trial.begins(at(16)));
         trial.ended(at(16), TrialResult::MayWrite);
-        assert!(trial.trouble().is_none() && !trial.begins(at(9_000)));
+        assert!(trial.trouble().is_none() && !trial.begins(at(3_615)));
+        assert!(trial.begins(at(3_616)), "the permissions may have changed");
     }
 
     #[test]
