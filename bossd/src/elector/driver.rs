@@ -319,7 +319,7 @@ impl Driver {
             DriverEvent::Store(news) => self.handle_store(news),
             DriverEvent::Operator(Request::Say(request)) => self.handle_say(request),
             DriverEvent::Operator(request) => {
-                let full = self.background.full_disks();
+                let full = self.background.full_disks(&self.node.state().members);
                 self.forwards.take(request, &mut self.node, &self.peers, &full);
             }
             DriverEvent::Reload(request) => self.handle_reload_asked(request),

@@ -207,6 +207,11 @@ impl Proxy {
         self.failures.last = Moment::default();
     }
 
+    /// N7: has the record read unless the last read is younger than `span`.
+    pub fn read_within(&mut self, span: Span, now: Moment) {
+        self.read_at = self.read_at.filter(|_| self.was_read_within(span, now));
+    }
+
     /// Takes the node's messages to the store out of its effects.
     pub fn take(&mut self, now: Moment, effects: &mut Vec<Effect>) {
         effects.retain(|effect| match effect {

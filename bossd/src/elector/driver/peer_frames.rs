@@ -44,11 +44,11 @@ impl Driver {
                 self.pictured = None;
             }
             Received::Command(order) if is_member => {
-                let full = self.background.full_disks();
+                let full = self.background.full_disks(&self.node.state().members);
                 self.forwards.take_order(peer, order, &mut self.node, &self.peers, &full);
             }
             Received::Preview(order) if is_member => {
-                let full = self.background.full_disks();
+                let full = self.background.full_disks(&self.node.state().members);
                 Forwards::answer_preview(peer, &order, &self.node, &self.peers, &full);
             }
             Received::AskMembers if is_member => self.send_member_list(peer),

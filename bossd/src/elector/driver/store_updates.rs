@@ -39,7 +39,7 @@ impl Driver {
         self.background.set_trouble(Part::Store, self.store.trouble());
     }
 
-    /// Has the store checked if it is time for that.
+    /// Has the store checked or read if it is time for that.
     pub(in crate::elector) fn check_store(&mut self, now: Moment) {
         let (node, me) = (&self.node, self.background.me());
         if !store_status::is_read_by(me, node.state()) {
@@ -52,6 +52,10 @@ impl Driver {
             servers.all(|(name, member)| !member.kind.votes() || is_here(name))
         };
         self.store.check_if_due(now, all_are_here);
+        let is_full = |(boss, _)| self.background.has_full_disk(&boss);
+        if self.store.is_member() && node.known_boss(now).is_some_and(is_full) {
+            self.store.watch_closely(now);
+        }
     }
 }
 

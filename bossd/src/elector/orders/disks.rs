@@ -7,90 +7,128 @@ use election::{Command, NodeId, Preview, Snapshot};
 /// Why a node with such a disk is no successor.
 const UNFIT: &str = "its disk is full or read-only";
 
-/// The members that have warned that their disk is likely to refuse the next write.
+/// What the members have told about their next write.
 #[derive(Debug, Default)]
-pub(in crate::elector) struct FullDisks(pub(in crate::elector) Vec<NodeId>);
+pub(in crate::elector) struct FullDisks {
+    /// Their disk is likely to refuse it.
+    pub(in crate::elector) warned: Vec<NodeId>,
+    /// The other server of a pair cannot use the store.
+    pub(in crate::elector) other_lacks_store: bool,
+}
 
 impl FullDisks {
-    /// Takes these members out of the successors in the core's preview of `command`. Returns the refusal
-    /// if the command should not be given to the core. A refusal of the core comes first.
+    /// Corrects the successor in the core's preview of `command`. Returns the refusal if the command
+    /// should not be given to the core. A refusal of the core comes first.
     pub(super) fn judge(
         &self,
         command: &Command,
         leader: &Snapshot,
         preview: &mut Preview,
     ) -> Option<Refusal> {
-        if self.0.is_empty() {
+        let failed = leader.peers.iter().filter(|it| it.facts.is_some_and(|it| !it.disk_ok));
+        let full: Vec<_> = self.warned.iter().chain(failed.map(|peer| &peer.node)).collect();
+        if full.is_empty() || preview.refused.is_some() {
             return None;
         }
-        let planned = preview.successor.clone();
-        self.exclude(command, preview);
-        let or_force = match command {
-            Command::Resign { force: false } | Command::Drain { force: false, .. } => {
-                ", or use --force to carry out the command anyway"
+        let unfit = exclude(&full, command, preview);
+        let lost = || lost_by_boss(command, leader, preview).filter(|_| full.contains(&&leader.me));
+        let refused = |why| Refusal::new(RefusalKind::Refused, why);
+        let mut refusal = match command {
+            Command::Resign { force: false }
+            | Command::Drain { force: false, .. }
+            | Command::Switchover { .. }
+            | Command::Pause { .. }
+            | Command::Apply(_) => {
+                let lacks_votes = self.lacks_votes(&full, leader).map(refused);
+                lacks_votes.or(unfit).or_else(|| lost().map(refused))?
             }
-            Command::Switchover { .. } | Command::Pause { .. } | Command::Apply(_) => "",
-            // The others are forced, or may be needed for a repair.
+            // These may wait for a vote, because a repair may need them.
+            Command::Undrain { .. }
+            | Command::Resume
+            | Command::Clear { .. }
+            | Command::Member(_) => lost().map(refused)?,
             _ => return None,
         };
-        if preview.refused.is_some() {
-            return None;
+        if matches!(command, Command::Resign { .. } | Command::Drain { .. }) {
+            refusal.text.push_str(", or use --force to try the command anyway");
         }
-        let (kind, why) = if let Some(why) = self.lacks_votes(leader) {
-            (RefusalKind::Refused, why)
-        } else if let Some(next) = planned.filter(|_| preview.successor.is_none()) {
-            let is_chosen = matches!(command, Command::Switchover { .. });
-            let kind = if is_chosen { RefusalKind::Refused } else { RefusalKind::NobodyEligible };
-            (kind, format!("{next} cannot take over: {UNFIT}"))
-        } else if self.0.contains(&leader.me) && !preview.lets_go && is_boss(leader) {
-            let why = "is full or read-only, so it would demote and lose this command";
-            (RefusalKind::Refused, format!("the disk of the boss {} {why}", leader.me))
-        } else {
-            return None;
-        };
-        Some(Refusal::new(kind, format!("{why}. Repair that first{or_force}")))
+        preview.successor = None;
+        Some(refusal)
     }
 
-    fn exclude(&self, command: &Command, preview: &mut Preview) {
-        for (node, why_not) in &mut preview.candidates {
-            if self.0.contains(node) {
-                why_not.get_or_insert_with(|| UNFIT.to_owned());
-            }
-        }
-        preview.candidates.sort_by_key(|(_, why_not)| why_not.is_some());
-        if preview.successor.take_if(|next| self.0.contains(next)).is_some()
-            && !matches!(command, Command::Switchover { .. })
-        {
-            // The others elect the next one when its vote has failed.
-            let fit = preview.candidates.iter().find(|(_, why_not)| why_not.is_none());
-            preview.successor = fit.map(|(node, _)| node.clone());
-        }
-    }
-
-    /// Returns the reason if the voters that can write are no quorum because of these disks.
-    fn lacks_votes(&self, leader: &Snapshot) -> Option<String> {
+    /// Returns the reason if the voters that can write are no quorum, and some have a full disk.
+    fn lacks_votes(&self, full: &[&NodeId], leader: &Snapshot) -> Option<String> {
         let members = &leader.state.members;
-        let could_vote = |name: &&NodeId| {
-            let peer = leader.peers.iter().find(|peer| peer.node == **name && peer.connected);
-            **name == leader.me || peer.is_some_and(|it| it.facts.is_none_or(|it| it.disk_ok))
+        let is_there = |name: &&NodeId| {
+            let is_store = members.store().is_some_and(|(store, _)| store == *name);
+            let is_connected = leader.peers.iter().any(|it| it.node == **name && it.connected);
+            **name == leader.me || (is_connected && !(is_store && self.other_lacks_store))
         };
-        let (full, able): (Vec<_>, Vec<_>) =
-            members.voting().filter(could_vote).partition(|name| self.0.contains(name));
-        let names: Vec<_> = full.iter().map(|name| name.as_str()).collect();
-        (able.len() < members.quorum() && !full.is_empty()).then(|| {
-            format!(
-                "the disk of {} is full or read-only, so only {} of the {} voters that are needed \
-                 could store a change",
-                names.join(", "),
-                able.len(),
-                members.quorum()
-            )
-        })
+        let (there, lost): (Vec<_>, Vec<_>) = members.voting().partition(is_there);
+        let (full, able): (Vec<_>, Vec<_>) = there.into_iter().partition(|it| full.contains(it));
+        if able.len() >= members.quorum() || full.is_empty() {
+            return None;
+        }
+        let joined = |names: &[&NodeId]| {
+            names.iter().map(|name| name.as_str()).collect::<Vec<_>>().join(", ")
+        };
+        let and_lost = if lost.is_empty() {
+            String::new()
+        } else {
+            format!(", and {} is lost", joined(&lost))
+        };
+        Some(format!(
+            "the disk of {} is full or read-only{and_lost}, so only {} of the {} voters that are \
+             needed could store a change. Repair that first",
+            joined(&full),
+            able.len(),
+            members.quorum()
+        ))
     }
 }
 
-fn is_boss(leader: &Snapshot) -> bool {
-    leader.boss.as_ref().is_some_and(|(boss, _)| *boss == leader.me)
+/// Takes the nodes with a full disk out of the successors. Returns a refusal if that leaves none.
+fn exclude(full: &[&NodeId], command: &Command, preview: &mut Preview) -> Option<Refusal> {
+    for (node, why_not) in &mut preview.candidates {
+        if full.contains(&&*node) {
+            why_not.get_or_insert_with(|| UNFIT.to_owned());
+        }
+    }
+    preview.candidates.sort_by_key(|(_, why_not)| why_not.is_some());
+    let planned = preview.successor.take_if(|next| full.contains(&&*next))?;
+    let kind = if matches!(command, Command::Switchover { .. }) {
+        RefusalKind::Refused
+    } else {
+        // The others elect the next one when the vote of the planned one has failed.
+        preview.successor = preferred(preview).cloned();
+        RefusalKind::NobodyEligible
+    };
+    let text = format!("{planned} cannot take over: {UNFIT}. Repair that first");
+    preview.successor.is_none().then(|| Refusal::new(kind, text))
+}
+
+/// Returns the node that wins an election without the boss.
+fn preferred(preview: &Preview) -> Option<&NodeId> {
+    preview.candidates.iter().find(|(_, why_not)| why_not.is_none()).map(|(node, _)| node)
+}
+
+/// Returns why a boss that cannot write must not try this command. Its write would fail, it would
+/// demote, and the others would hold an election.
+fn lost_by_boss(command: &Command, leader: &Snapshot, preview: &Preview) -> Option<String> {
+    let (boss, _) = leader.boss.as_ref().filter(|(boss, _)| *boss == leader.me)?;
+    let is_the_same = match command {
+        Command::Resign { .. } => true,
+        Command::Switchover { to } => preferred(preview) == Some(to),
+        _ => false,
+    };
+    let or_resign =
+        if leader.state.paused.is_none() { ", or move the job with `bossctl resign`" } else { "" };
+    (!is_the_same).then(|| {
+        format!(
+            "the disk of the boss {boss} is full or read-only, so it would demote and lose this \
+             command. Repair that first{or_resign}"
+        )
+    })
 }
 
 #[cfg(test)]

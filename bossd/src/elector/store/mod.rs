@@ -25,6 +25,9 @@ use crate::config::{self, Attach, Config};
 use crate::ipc::store::StoreFiles;
 use crate::state::record::RecordText;
 
+/// N7: how often the record is read while the boss warns of its disk.
+const CLOSELY: Span = Span::from_secs(5);
+
 /// Returns whether an elector with this configuration can connect to a store: it has one, or the
 /// operator wants to add one later. An observer that is not a member needs none.
 pub(in crate::elector) fn is_wanted(config: &Config) -> bool {
@@ -166,6 +169,17 @@ impl StoreMember {
             self.order(StoreWork::Check);
         } else if seat.fitness.is_at_rest() && seat.trial.begins(now) {
             self.order(StoreWork::TryWrite);
+        }
+    }
+
+    pub(in crate::elector) fn is_member(&self) -> bool {
+        self.seat.is_some()
+    }
+
+    /// Keeps the knowledge of the store fresh, because the next boss is likely to need it.
+    pub(in crate::elector) fn watch_closely(&mut self, now: Moment) {
+        if let Some(proxy) = self.proxy() {
+            proxy.read_within(CLOSELY, now);
         }
     }
 

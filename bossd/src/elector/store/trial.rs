@@ -7,7 +7,7 @@ use election::{Moment, Span};
 
 /// The pause after a trial that has failed. It doubles, up to the longest.
 const FIRST_PAUSE: Span = Span::from_secs(5);
-const LONGEST_PAUSE: Span = Span::from_secs(300);
+const LONGEST_PAUSE: Span = Span::from_secs(12);
 /// The pause after a trial that has succeeded. The permissions of a store can change at any time.
 const AFTER_SUCCESS: Span = Span::from_secs(3600);
 

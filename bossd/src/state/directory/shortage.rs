@@ -7,9 +7,10 @@ use std::io::{self, Read as _};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 
+use nix::errno::Errno;
 use nix::sys::statvfs::{FsFlags, statvfs};
 
-use super::STATE;
+use super::{LOCK, STATE};
 
 /// A part of the warning. Other members recognise it by this, so it must stay the same.
 pub const HAS_TO_WRITE: &str = "and bossd has to write there when the boss changes";
@@ -21,6 +22,7 @@ const PROBE: &str = "state.probe";
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Shortage {
     ReadOnly,
+    Errors,
     Space,
     Inodes,
 }
@@ -43,6 +45,13 @@ struct Supply {
 impl Shortage {
     /// Asks the file system of `directory`. Returns `None` also if it does not answer.
     pub(super) fn of(directory: &Path) -> Option<Self> {
+        // After an error, ext4 and XFS refuse writes without being marked read-only. This writes nothing.
+        let opened = OpenOptions::new().write(true).open(directory.join(LOCK));
+        match opened.err().and_then(|error| error.raw_os_error()).map(Errno::from_raw) {
+            Some(Errno::EROFS) => return Some(Self::ReadOnly),
+            Some(Errno::EIO) => return Some(Self::Errors),
+            _ => {}
+        }
         let found = statvfs(directory).ok()?;
         let bytes = |blocks| wide(blocks).saturating_mul(wide(found.fragment_size()));
         let usage = Usage {
@@ -62,6 +71,7 @@ impl Shortage {
     pub(super) fn describe(self, directory: &Path) -> String {
         let (state, remedy) = match self {
             Self::ReadOnly => ("is read-only", "look at `dmesg`, and mount it for writing"),
+            Self::Errors => ("reports errors", "look at `dmesg`, and repair it"),
             Self::Space => ("is full", "free some space"),
             Self::Inodes => ("has no free inode", "remove some files"),
         };

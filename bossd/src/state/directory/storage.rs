@@ -73,8 +73,13 @@ impl Storage {
                     },
                     Err(RecvTimeoutError::Disconnected) => return,
                 };
+                let is_durable =
+                    matches!(&event, StorageEvent::Done { written, .. } if written.durable);
                 if events.send(event).is_err() {
                     return;
+                }
+                if is_durable && shortage.take().is_some() {
+                    let _ = events.send(StorageEvent::Shortage(None));
                 }
             }
         })?;

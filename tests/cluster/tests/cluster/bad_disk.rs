@@ -170,6 +170,11 @@ impl FreezingDisk {
         Ok(Self { at })
     }
 
+    /// Lets the file system stop writing, as it does after an error of the disk.
+    pub(crate) fn abort(&self) {
+        run("mount", &["-o", "remount,abort", &self.at]).expect("it was mounted for this");
+    }
+
     /// Blocks all writes, or lets them continue.
     pub(crate) fn set_frozen(&self, frozen: bool) {
         let how = if frozen { "--freeze" } else { "--unfreeze" };

@@ -5,9 +5,9 @@ use std::fs;
 
 use control::interface::{Drain, Resign, Switchover, Undrain};
 use control::model::{Level, Standing, Status};
-use harness::{Acting, Bed, acting};
+use harness::{Acting, Bed, acting, until};
 
-use crate::bad_disk::{Shim, SmallDisk, breaks, has_shown, mends};
+use crate::bad_disk::{FreezingDisk, Shim, SmallDisk, breaks, has_shown, mends};
 use crate::hooks_under_fire::ctl;
 use crate::three;
 
@@ -21,6 +21,15 @@ pub(crate) fn all_write(bed: &Bed, asked: usize, drained: usize) {
     // If the boss itself cannot write, it gives up, and the command is lost.
     let _ = bed.client(asked).drain(&drain);
     let _ = bed.client(asked).undrain(&Undrain { node });
+}
+
+/// Waits until no write is left that a bad disk could refuse.
+pub(crate) fn same_version(bed: &mut Bed) {
+    bed.until("all have stored the same version", |seen| {
+        let versions = seen.iter().map(|it| Some(it.status()?.this.state_version));
+        let versions: Vec<_> = versions.collect::<Option<_>>()?;
+        versions.iter().all(|version| *version == versions[0]).then_some(())
+    });
 }
 
 fn disk_ok(bed: &mut Bed, index: usize, wanted: bool) {
@@ -238,12 +247,7 @@ fn a_command_is_refused_if_a_full_disk_would_cost_the_boss() {
     };
     bed.start_all().expect("started");
     let boss = on(&mut bed, 1);
-    // A late write would end the boss.
-    bed.until("all have stored the same version", |seen| {
-        let versions = seen.iter().map(|it| Some(it.status()?.this.state_version));
-        let versions: Vec<_> = versions.collect::<Option<_>>()?;
-        versions.iter().all(|version| *version == versions[0]).then_some(())
-    });
+    same_version(&mut bed);
     disk.fill(&bed, 1);
     bed.logged(1, "is full, and bossd has to write");
     let refused = |bed: &Bed, asked, arguments: &[&str], why: &str| {
@@ -254,7 +258,7 @@ fn a_command_is_refused_if_a_full_disk_would_cost_the_boss() {
     bed.host_dies(2);
     bed.until("gamma is lost", |seen| (seen[1].status()?.quorum.connected == 2).then_some(()));
     for asked in [0, 1] {
-        for arguments in [&["switchover", "--to", "alpha", "--dry-run"][..], &["drain", "beta"]] {
+        for arguments in [&["switchover", "--to", "alpha", "--dry-run"][..], &["resign"]] {
             refused(&bed, asked, arguments, "only 1 of the 2 voters");
         }
     }
@@ -287,6 +291,24 @@ fn a_server_with_a_full_disk_is_no_successor() {
     let after = bed.boss_after(&before);
     assert_eq!(after.name, "gamma");
     bed.judge(Some(&after));
+}
+
+#[test]
+fn a_file_system_that_has_stopped_after_an_error_is_noticed_without_a_write() {
+    let mut bed = Bed::prepare(&three());
+    let disk = match FreezingDisk::mount(&bed.node(1).dir.join("state")) {
+        Ok(disk) => disk,
+        Err(why) => return println!("SKIPPED a_file_system_that_has_stopped: {why}"),
+    };
+    bed.start_all().expect("started");
+    let boss = on(&mut bed, 0);
+    same_version(&mut bed);
+    // It is written only at rest. A write of the state would show the fault by itself.
+    let history = bed.node(1).dir.join("state/history.json");
+    until("a saved history", || history.exists().then_some(()));
+    disk.abort();
+    bed.logged(1, "and bossd has to write there");
+    bed.judge(Some(&boss));
 }
 
 #[test]
@@ -346,7 +368,7 @@ fn a_promote_that_cannot_be_recorded_runs_no_hook_and_all_show_why() {
 }
 
 /// Makes this node the boss.
-fn on(bed: &mut Bed, index: usize) -> Acting {
+pub(crate) fn on(bed: &mut Bed, index: usize) -> Acting {
     let name = bed.node(index).name.clone();
     let boss = bed.boss();
     if boss.index == index {

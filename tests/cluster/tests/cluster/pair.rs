@@ -9,6 +9,8 @@ use control::model::{Kind, Level, Member, Standing, Status};
 use harness::store::{Mood, READER, RECORD_READER, StoreServer, TIE, is_free, with_record};
 use harness::{Acting, Bed, agreed, until};
 
+use crate::bad_disk::SmallDisk;
+use crate::disk::{on, same_version};
 use crate::hooks_under_fire::ctl;
 use crate::reloading::reload;
 use crate::steps::{all_say, nobody_acts, renewals, replace_authority_by_hand, restart, stop_all};
@@ -213,6 +215,40 @@ fn a_store_that_is_away_matters_only_if_a_server_is_lost_too() {
     let again = bed.boss_after(&boss);
     assert_eq!(again.index, boss.index);
     bed.judge(Some(&again));
+}
+
+#[test]
+fn a_boss_with_a_full_disk_hands_over_only_if_the_other_server_has_the_store() {
+    let store = StoreServer::start();
+    let mut bed = prepare(&store.address("web"));
+    let Some(disk) = SmallDisk::of_state(&bed, 0) else {
+        return println!("SKIPPED a_boss_with_a_full_disk_hands_over: no right to mount");
+    };
+    with_s3_keys(&bed);
+    bed.start_all().expect("started");
+    ready(&mut bed);
+    on(&mut bed, 0);
+    let boss = ready(&mut bed);
+    same_version(&mut bed);
+    disk.fill(&bed, 0);
+    let until_answer = |bed: &Bed, wanted: &str| {
+        until(wanted, || ctl(bed, 1, &["resign", "--dry-run"]).1.contains(wanted).then_some(()));
+    };
+    // No reload, and no loss of a server, tells the two that the store is away.
+    store.set(Mood::Away);
+    until_answer(&bed, "tie is lost");
+    store.set(Mood::Good);
+    until_answer(&bed, "beta would take over");
+    with_credentials(&bed, &format!("aws_access_key_id = {READER}\naws_secret_access_key = x\n"));
+    assert!(reload(&bed, 1).taken);
+    until_answer(&bed, "tie is lost");
+    with_s3_keys(&bed);
+    assert!(reload(&bed, 1).taken);
+    until_answer(&bed, "beta would take over");
+    assert_eq!(ctl(&bed, 1, &["resign"]).0, Some(0));
+    let after = bed.boss_after(&boss);
+    assert_eq!(after.name, "beta");
+    bed.judge(Some(&after));
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Beta is the boss. Alpha could take over, and gamma has the third vote.
 
-use election::{CommandError, Epoch, PeerView};
+use election::{CommandError, Epoch, Facts, PeerView};
 
 use super::*;
 use crate::elector::view::explain::tests::snapshot;
@@ -22,7 +22,7 @@ fn preview(lets_go: bool, fit: &[&str]) -> Preview {
 }
 
 fn full(name: &str) -> FullDisks {
-    FullDisks(vec![NodeId::new(name)])
+    FullDisks { warned: vec![NodeId::new(name)], other_lacks_store: false }
 }
 
 fn drain(name: &str, force: bool) -> Command {
@@ -64,7 +64,10 @@ fn a_full_disk_of_any_voter_stops_a_handover_only_if_no_vote_is_spare() {
     assert_eq!(judge("beta", leader(true)), None);
     assert_eq!(judge("gamma", leader(true)), None);
     let refusal = judge("beta", leader(false)).expect("refused");
-    assert!(refusal.text.contains("disk of beta") && refusal.text.contains("only 1 of the 2"));
+    assert!(
+        refusal.text.contains("disk of beta is full or read-only, and gamma is lost")
+            && refusal.text.contains("only 1 of the 2")
+    );
 }
 
 #[test]
@@ -76,7 +79,27 @@ fn a_boss_with_a_full_disk_takes_no_command_that_would_end_it_by_accident() {
         assert!(refusal.text.contains("it would demote"), "{refusal}");
         assert_eq!(judge("alpha", command), None);
     }
-    assert_eq!(judge("beta", Command::Resume), None);
+    assert!(judge("beta", Command::Resume).is_some());
+}
+
+#[test]
+fn a_boss_with_a_full_disk_hands_over_only_as_an_election_would() {
+    let judge = |command, fit| full("beta").judge(&command, &leader(true), &mut preview(true, fit));
+    assert_eq!(judge(Command::Resign { force: false }, &["gamma", "alpha"]), None);
+    assert_eq!(judge(to_alpha(), &["alpha", "gamma"]), None);
+    for command in [to_alpha(), drain("beta", false)] {
+        let refusal = judge(command, &["gamma", "alpha"]).expect("refused");
+        assert!(refusal.text.contains("`bossctl resign`"), "{refusal}");
+    }
+}
+
+#[test]
+fn a_write_that_has_failed_counts_like_a_warning() {
+    let mut leader = leader(false);
+    leader.peers[0].facts = Some(Facts { disk_ok: false, ..Facts::default() });
+    let judge = |command| FullDisks::default().judge(&command, &leader, &mut preview(false, &[]));
+    assert!(judge(drain("alpha", false)).is_some_and(|it| it.text.contains("disk of alpha")));
+    assert_eq!(judge(Command::Resume), None, "it can wait for the repair");
 }
 
 #[test]

@@ -56,13 +56,6 @@ impl Healths {
         self.last.insert(member, report);
     }
 
-    /// Returns the members that report an alarm with these words.
-    pub(super) fn with_alarm(&self, words: &str) -> impl Iterator<Item = &NodeId> {
-        let has_it =
-            move |it: &LastReport| it.health.alarms.iter().any(|it| it.text.contains(words));
-        self.last.iter().filter(move |(_, report)| has_it(report)).map(|(member, _)| member)
-    }
-
     /// Handles the loss of a connection. Alarms about effects that may still be active stay. Those
     /// about its addresses do not, because another server may have them now.
     pub(super) fn lost(&mut self, member: &NodeId) {

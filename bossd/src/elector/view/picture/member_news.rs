@@ -1,12 +1,13 @@
 //! What a node learns about the other members: from them, from the leader and by its connections.
 
-use election::NodeId;
+use election::{Members, NodeId};
 
 use super::Background;
 use crate::clock;
 use crate::elector::orders::FullDisks;
 use crate::elector::peers::health::{Health, LostMember};
 use crate::elector::peers::presence::PresenceReport;
+use crate::elector::view::posture::denies_store;
 use crate::ipc::Part;
 use crate::state::directory::HAS_TO_WRITE;
 
@@ -16,10 +17,27 @@ impl Background {
         self.healths.set(member, health, clock::now());
     }
 
-    /// Returns the members that warn of their disk, including this one.
-    pub(in crate::elector) fn full_disks(&self) -> FullDisks {
-        let own = self.troubles.contains_key(&Part::Disk).then(|| self.me());
-        FullDisks(own.into_iter().chain(self.healths.with_alarm(HAS_TO_WRITE)).cloned().collect())
+    /// Returns whether this member warns that its disk is likely to refuse the next write.
+    pub(in crate::elector) fn has_full_disk(&self, member: &NodeId) -> bool {
+        if member == self.me() {
+            return self.troubles.contains_key(&Part::Disk);
+        }
+        self.has_alarm(member, |text| text.contains(HAS_TO_WRITE))
+    }
+
+    /// Returns what the voters have told about their next write.
+    pub(in crate::elector) fn full_disks(&self, members: &Members) -> FullDisks {
+        let warned = members.voting().filter(|it| self.has_full_disk(it)).cloned().collect();
+        let other_lacks_store = members.store().is_some_and(|(tie, _)| {
+            members.voting().any(|server| {
+                self.has_alarm(server, |text| denies_store(text, server.as_str(), tie.as_str()))
+            })
+        });
+        FullDisks { warned, other_lacks_store }
+    }
+
+    fn has_alarm(&self, member: &NodeId, is_it: impl Fn(&str) -> bool) -> bool {
+        self.healths.of(member).is_some_and(|it| it.alarms.iter().any(|alarm| is_it(&alarm.text)))
     }
 
     /// Learns what another member knows about lost members. The caller has checked that they are

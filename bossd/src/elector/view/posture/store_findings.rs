@@ -49,8 +49,12 @@ pub(in crate::elector::view) fn has_store_vote(status: &Status, server: &str) ->
     if server == status.node {
         return tie.votes_now();
     }
-    let (unusable, broken) = (cannot_use(server, &tie.name), broke_its_word(&tie.name));
-    !status.alarms.iter().any(|it| it.text.starts_with(&unusable) || it.text.starts_with(&broken))
+    !status.alarms.iter().any(|it| denies_store(&it.text, server, &tie.name))
+}
+
+/// Returns whether this alarm says that a server lacks the vote of the store.
+pub(in crate::elector::view) fn denies_store(alarm: &str, server: &str, tie: &str) -> bool {
+    alarm.starts_with(&cannot_use(server, tie)) || alarm.starts_with(&broke_its_word(tie))
 }
 
 /// Reports that this node leads only by the store, and that the store is slow. The texts have no
