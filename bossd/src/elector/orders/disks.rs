@@ -61,7 +61,11 @@ impl FullDisks {
         let members = &leader.state.members;
         let is_there = |name: &&NodeId| {
             let is_store = members.store().is_some_and(|(store, _)| store == *name);
-            let is_connected = leader.peers.iter().any(|it| it.node == **name && it.connected);
+            let peer = leader.peers.iter().find(|it| it.node == **name && it.connected);
+            let bound = members.find(name).and_then(|member| member.incarnation);
+            // One with another state directory has no vote.
+            let is_connected = peer
+                .is_some_and(|it| it.incarnation.zip(bound).is_none_or(|(it, bound)| it == bound));
             **name == leader.me || (is_connected && !(is_store && self.other_lacks_store))
         };
         let (there, lost): (Vec<_>, Vec<_>) = members.voting().partition(is_there);
@@ -107,7 +111,7 @@ fn exclude(full: &[&NodeId], command: &Command, preview: &mut Preview) -> Option
     preview.successor.is_none().then(|| Refusal::new(kind, text))
 }
 
-/// Returns the node that wins an election without the boss.
+/// Returns the node that the boss would choose. It wins an election too, unless weights or scores decide.
 fn preferred(preview: &Preview) -> Option<&NodeId> {
     preview.candidates.iter().find(|(_, why_not)| why_not.is_none()).map(|(node, _)| node)
 }
@@ -121,12 +125,11 @@ fn lost_by_boss(command: &Command, leader: &Snapshot, preview: &Preview) -> Opti
         Command::Switchover { to } => preferred(preview) == Some(to),
         _ => false,
     };
-    let or_resign =
-        if leader.state.paused.is_none() { ", or move the job with `bossctl resign`" } else { "" };
+    let resign = if leader.state.paused.is_none() { "resign" } else { "resign --force" };
     (!is_the_same).then(|| {
         format!(
             "the disk of the boss {boss} is full or read-only, so it would demote and lose this \
-             command. Repair that first{or_resign}"
+             command. Repair that, or run `bossctl {resign}` first"
         )
     })
 }

@@ -64,6 +64,7 @@ impl Seat {
             StoreResult::Checked(result) => {
                 if result.as_ref().is_ok_and(|verdict| verdict.unfit.is_none()) {
                     info!("{} has passed its check", self.store);
+                    self.trial.repeat_later(now);
                 }
                 self.fitness.checked(now, result);
             }

@@ -53,6 +53,11 @@ impl WriteTrial {
         (self.due, self.failures) = (Some(Moment::default()), 0);
     }
 
+    /// A write has succeeded. The next trial is due in an hour at the latest.
+    pub(super) fn repeat_later(&mut self, now: Moment) {
+        self.due.get_or_insert(now.plus(AFTER_SUCCESS));
+    }
+
     /// Begins a trial if one is due.
     pub(super) fn begins(&mut self, now: Moment) -> bool {
         let begins =
@@ -66,8 +71,7 @@ impl WriteTrial {
         match result {
             TrialResult::MayWrite => {
                 (self.trouble, self.failures) = (None, 0);
-                self.due.get_or_insert(now.plus(AFTER_SUCCESS));
-                return;
+                return self.repeat_later(now);
             }
             // A single write without an answer says little.
             TrialResult::CannotWrite(Failure::Unknown(_)) if self.failures == 0 => {}

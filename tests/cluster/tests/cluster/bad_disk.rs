@@ -172,7 +172,8 @@ impl FreezingDisk {
 
     /// Lets the file system stop writing, as it does after an error of the disk.
     pub(crate) fn abort(&self) {
-        run("mount", &["-o", "remount,abort", &self.at]).expect("it was mounted for this");
+        // Some kernels report an error, because it cannot be written afterwards.
+        let _ = run("mount", &["-o", "remount,abort", &self.at]);
     }
 
     /// Blocks all writes, or lets them continue.

@@ -23,9 +23,9 @@ pub(crate) fn all_write(bed: &Bed, asked: usize, drained: usize) {
     let _ = bed.client(asked).undrain(&Undrain { node });
 }
 
-/// Waits until no write is left that a bad disk could refuse.
+/// Waits until all have the same version, so that no further write begins.
 pub(crate) fn same_version(bed: &mut Bed) {
-    bed.until("all have stored the same version", |seen| {
+    bed.until("all have the same version", |seen| {
         let versions = seen.iter().map(|it| Some(it.status()?.this.state_version));
         let versions: Vec<_> = versions.collect::<Option<_>>()?;
         versions.iter().all(|version| *version == versions[0]).then_some(())
@@ -278,6 +278,7 @@ fn a_server_with_a_full_disk_is_no_successor() {
     };
     bed.start_all().expect("started");
     let before = on(&mut bed, 0);
+    same_version(&mut bed);
     disk.fill(&bed, 1);
     bed.until("the boss knows of the disk", |seen| {
         let reasons = &seen[0].status()?.posture.reasons;

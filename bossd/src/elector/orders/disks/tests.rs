@@ -1,6 +1,8 @@
 //! Beta is the boss. Alpha could take over, and gamma has the third vote.
 
-use election::{CommandError, Epoch, Facts, PeerView};
+use std::sync::Arc;
+
+use election::{CommandError, Epoch, Facts, Incarnation, Member, PeerView};
 
 use super::*;
 use crate::elector::view::explain::tests::snapshot;
@@ -90,6 +92,20 @@ fn a_boss_with_a_full_disk_hands_over_only_as_an_election_would() {
     for command in [to_alpha(), drain("beta", false)] {
         let refusal = judge(command, &["gamma", "alpha"]).expect("refused");
         assert!(refusal.text.contains("`bossctl resign`"), "{refusal}");
+    }
+}
+
+#[test]
+fn a_voter_with_another_state_directory_is_no_spare_vote() {
+    let mut leader = leader(true);
+    let (gamma, members) = (NodeId::new("gamma"), &mut Arc::make_mut(&mut leader.state).members);
+    let member = members.find(&gamma).cloned().expect("a member");
+    let member = Member { incarnation: Some(Incarnation(3)), ..member };
+    *members = members.with(&gamma, Some(member)).expect("valid");
+    for (incarnation, is_refused) in [(3, false), (4, true)] {
+        leader.peers[1].incarnation = Some(Incarnation(incarnation));
+        let refusal = full("beta").judge(&to_alpha(), &leader, &mut preview(true, &["alpha"]));
+        assert_eq!(refusal.is_some(), is_refused, "{refusal:?}");
     }
 }
 

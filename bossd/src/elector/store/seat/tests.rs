@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use election::{ClusterId, ClusterState, Incarnation, Record, Tag};
+use election::{ClusterId, ClusterState, Incarnation, Record, Span, Tag};
 
 use super::*;
 use crate::elector::store::fitness::{FitnessResult, NoVerdict};
@@ -47,6 +47,15 @@ fn a_store_is_used_only_while_its_last_check_has_succeeded() {
     }
     let facts = seat.report(clock::now(), None);
     assert_eq!(facts.unfit.as_deref(), Some("two writers have won"));
+}
+
+#[test]
+fn a_new_server_tries_a_write_an_hour_after_its_first_check() {
+    let (mut node, mut seat) = (beta(), seat());
+    seat.handle(&mut node, StoreResult::Recalled(None));
+    seat.handle(&mut node, StoreResult::Checked(Ok(verdict(None))));
+    assert!(!seat.trial.begins(clock::now()), "the check has just written");
+    assert!(seat.trial.begins(clock::now().plus(Span::from_secs(3_600))));
 }
 
 #[test]

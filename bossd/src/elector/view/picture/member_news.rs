@@ -22,7 +22,9 @@ impl Background {
         if member == self.me() {
             return self.troubles.contains_key(&Part::Disk);
         }
-        self.has_alarm(member, |text| text.contains(HAS_TO_WRITE))
+        // The warning ends when a write has failed.
+        self.healths.of(member).is_some_and(|health| !health.stores_votes)
+            || self.has_alarm(member, |text| text.contains(HAS_TO_WRITE))
     }
 
     /// Returns what the voters have told about their next write.
