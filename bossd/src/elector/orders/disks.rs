@@ -125,11 +125,12 @@ fn lost_by_boss(command: &Command, leader: &Snapshot, preview: &Preview) -> Opti
         Command::Switchover { to } => preferred(preview) == Some(to),
         _ => false,
     };
-    let resign = if leader.state.paused.is_none() { "resign" } else { "resign --force" };
+    let resign =
+        if leader.state.paused.is_none() { "`bossctl resign`" } else { "`bossctl resign --force`" };
     (!is_the_same).then(|| {
         format!(
             "the disk of the boss {boss} is full or read-only, so it would demote and lose this \
-             command. Repair that, or run `bossctl {resign}` first"
+             command. Repair that, or run {resign} first"
         )
     })
 }
