@@ -39,9 +39,12 @@ fn the_boss_locks_all_its_code_and_a_follower_gives_back_what_it_does_not_run() 
     let resign = control::interface::Resign { force: None };
     until("a resignation that is accepted", || bed.client(first.index).resign(&resign).ok());
     let second = bed.boss_after(&first);
-    let is_light =
-        |code: &Code| code.locked > code.all / 10 && code.locked.max(code.in_memory) < code.all / 2;
-    until("a former boss with less than half of its code", || {
+    // The kernel maps up to 2 MB again for each page that is used. So this shows only that code is given
+    // back; the bench measures how much.
+    let is_light = |code: &Code| {
+        (code.all / 10..code.all / 2).contains(&code.locked) && code.in_memory < code.all / 10 * 9
+    };
+    until("a former boss that has given back code", || {
         code_of(&bed, first.index).iter().all(is_light).then_some(())
     });
     // The new boss has tried to give back its code at the same time.
