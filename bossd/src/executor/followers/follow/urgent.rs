@@ -118,7 +118,9 @@ impl<'s> UrgentStop<'s> {
             if let Some(answer) = self.systemd.hear() {
                 self.learn(answer);
             }
-            self.search_files();
+            // Time alone changes this. A signal must not act on a delay that the search has not seen.
+            let works = self.systemd.works();
+            self.search_files(works);
             self.take_killable();
             // Not sooner: this order overtakes the question, and systemd may forget what it has stopped.
             let is_busy = self.systemd.is_silent() && self.knows_all();
@@ -131,7 +133,7 @@ impl<'s> UrgentStop<'s> {
             if running.is_empty() && self.have_ended(is_busy) {
                 return Ok(self.stop.followers.units());
             }
-            self.end_processes(&running);
+            self.end_processes(&running, works);
             let is_hopeless = running.is_empty()
                 && self.systemd.is_missing()
                 && !matches!(self.search, FileSearch::Runs(_));
@@ -170,9 +172,9 @@ impl<'s> UrgentStop<'s> {
     }
 
     /// Begins the search when systemd turns out to be busy, and takes its result.
-    fn search_files(&mut self) {
+    fn search_files(&mut self, works: bool) {
         match &self.search {
-            FileSearch::NotBegun if !self.systemd.works() => {
+            FileSearch::NotBegun if !works => {
                 let (by_files, target) = (self.stop.by_files, self.stop.target.to_owned());
                 self.search = FileSearch::Runs(on_thread(move || by_files(&target)));
             }
@@ -277,8 +279,8 @@ impl<'s> UrgentStop<'s> {
     }
 
     /// Ends processes, in order while there is time.
-    fn end_processes(&mut self, running: &[UnitProcess]) {
-        let (works, followers) = (self.systemd.works(), &self.stop.followers);
+    fn end_processes(&mut self, running: &[UnitProcess], works: bool) {
+        let followers = &self.stop.followers;
         // Kills without the help of systemd take longer. If only it can end a unit, they do not help.
         let is_early = !works && followers.can_end_without_systemd();
         let kill_at = if is_early { self.kill_at.min(self.half_time) } else { self.kill_at };

@@ -182,8 +182,11 @@ fn a_stop_command_gets_no_signal_while_the_files_are_searched() {
     let bench = Bench { by_files, ..Bench::new("") };
     let mut down = stop_command_of(&bench.path().join("proc"), "compose.service");
     bench.keep_busy();
+    // One search for processes hangs from the question until the answer is late.
+    let hangs = r#"cd "$at/proc"; mkdir 0; mkfifo 0/cgroup; { rm -r 0; sleep 0.8; } 3>0/cgroup"#;
+    bench.write("busy", &format!("{hangs}; exec sleep 9"));
     // The record does not say that only its stop command ends it.
-    bench.stop(&["compose.service"], true, Duration::from_secs(2)).expect_err("it has not ended");
+    bench.stop(&["compose.service"], true, SECONDS).expect_err("it has not ended");
     assert!(down.try_wait().expect("our child").is_none(), "the containers would run for ever");
     down.kill().and_then(|()| down.wait()).expect("our child");
 }
