@@ -3,6 +3,7 @@
 
 use std::fs;
 use std::io::Write;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::rc::Rc;
 
@@ -42,18 +43,7 @@ impl Bench {
     /// Adds a hook; `@` in its body stands for the test directory.
     pub(super) fn hook(&self, name: &str, body: &str) {
         let body = body.replace('@', self.home.path().to_str().expect("plain"));
-        // Another process writes it, because the kernel does not execute a file that any process
-        // has open for writing, and a concurrent fork could inherit the descriptor.
-        let mut writer = Command::new("/bin/sh")
-            .args(["-c", "umask 022; cat >\"$1\" && chmod 755 \"$1\"", "sh"])
-            .arg(self.home.path().join("hooks.d").join(name))
-            .stdin(Stdio::piped())
-            .spawn()
-            .expect("a shell");
-        let mut pipe = writer.stdin.take().expect("piped");
-        pipe.write_all(format!("#!/bin/sh\n{body}\n").as_bytes()).expect("it reads");
-        drop(pipe);
-        assert!(writer.wait().expect("our child").success());
+        write_script(&self.home.path().join("hooks.d").join(name), &body);
     }
 
     /// Returns the lines that hooks have written; none if the file does not exist.
@@ -62,7 +52,7 @@ impl Bench {
         text.lines().map(str::to_owned).collect()
     }
 
-    pub(super) fn path(&self, name: &str) -> std::path::PathBuf {
+    pub(super) fn path(&self, name: &str) -> PathBuf {
         self.home.path().join(name)
     }
 
@@ -106,6 +96,22 @@ impl Bench {
             is_clean_up: true,
         }
     }
+}
+
+/// Writes a shell script that can be run at once.
+pub(super) fn write_script(path: &Path, body: &str) {
+    // Another process writes it, because the kernel does not execute a file that any process
+    // has open for writing, and a concurrent fork could inherit the descriptor.
+    let mut writer = Command::new("/bin/sh")
+        .args(["-c", "umask 022; cat >\"$1\" && chmod 755 \"$1\"", "sh"])
+        .arg(path)
+        .stdin(Stdio::piped())
+        .spawn()
+        .expect("a shell");
+    let mut pipe = writer.stdin.take().expect("piped");
+    pipe.write_all(format!("#!/bin/sh\n{body}\n").as_bytes()).expect("it reads");
+    drop(pipe);
+    assert!(writer.wait().expect("our child").success());
 }
 
 /// Runs a test in a runtime like the executor's. Fails if the test hangs.

@@ -190,6 +190,7 @@ mod tests {
     use election::Span;
 
     use super::*;
+    use crate::executor::bench::write_script;
     use crate::executor::runner::direct::Direct;
     use crate::executor::transition::outcome::{Cut, HookOutcome};
     use crate::hooks::plan::HookState;
@@ -246,8 +247,7 @@ mod tests {
         let home = tempfile::tempdir().expect("a directory");
         fs::set_permissions(home.path(), Permissions::from_mode(0o755)).expect("ours");
         let program = home.path().join("isolate");
-        fs::write(&program, format!("#!/bin/sh\nd=${{0%/*}}\n{script}\n")).expect("ours");
-        fs::set_permissions(&program, Permissions::from_mode(0o755)).expect("ours");
+        write_script(&program, &format!("d=${{0%/*}}\n{script}"));
         let argv = [program.display().to_string(), "--now".to_owned()];
         let runner = Runner::Direct(Direct::new(Spared::default()).expect("a thread"));
         let limit = clock::now().plus(Span::from_secs(30));

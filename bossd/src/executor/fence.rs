@@ -212,12 +212,13 @@ mod tests {
     use std::os::unix::fs::PermissionsExt;
 
     use super::*;
+    use crate::executor::bench::write_script;
 
     async fn run(script: &str, mode: u32, timeout: Span) -> (Result<(), String>, String) {
         let home = tempfile::tempdir().expect("a directory");
         fs::set_permissions(home.path(), Permissions::from_mode(0o755)).expect("ours");
         let program = home.path().join("fence");
-        fs::write(&program, format!("#!/bin/sh\nd=${{0%/*}}\n{script}\n")).expect("ours");
+        write_script(&program, &format!("d=${{0%/*}}\n{script}"));
         fs::set_permissions(&program, Permissions::from_mode(mode)).expect("ours");
         let argv = vec![program.display().to_string(), "off".to_owned()];
         let fence = FenceConfig { argv, timeout };
@@ -246,8 +247,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_hanging_untrusted_or_unusable_fence_command_confirms_nothing() {
-        let (outcome, _) = run("sleep 600 & wait", 0o755, Span::from_millis(200)).await;
-        assert!(outcome.expect_err("it hangs").contains("did not end within 200 ms"));
+        let (outcome, _) = run("sleep 600 & wait", 0o755, Span::from_secs(1)).await;
+        assert!(outcome.expect_err("it hangs").contains("did not end within 1000 ms"));
         let (outcome, said) = run("echo run >\"$d/said\"", 0o777, SOON).await;
         assert!(outcome.expect_err("untrusted").contains("chmod go-w"));
         assert_eq!(said, "");

@@ -11,11 +11,12 @@ use std::process::{Child, Command, Stdio};
 
 use super::super::processes::tests::{process_of, started, stop_command_of};
 use super::*;
+use crate::executor::bench::write_script;
 
 /// An imitation of systemctl. It reads the state of each unit from the file `UNIT` and further
 /// properties from `UNIT.more`. It logs each order, and runs the script with the order's name, if
 /// there is one.
-const IMITATION: &str = r#"#!/bin/sh
+const IMITATION: &str = r#"
 at=${0%/*}
 shift 2
 verb=$1
@@ -52,17 +53,7 @@ impl Bench {
     /// Sets the properties of the target.
     fn new(of_target: &str) -> Self {
         let home = tempfile::tempdir().expect("a directory");
-        // Another process writes it, as in the executor's test environment.
-        let mut writer = Command::new("/bin/sh")
-            .args(["-c", "cat >\"$1\" && chmod 755 \"$1\"", "sh"])
-            .arg(home.path().join("systemctl"))
-            .stdin(Stdio::piped())
-            .spawn()
-            .expect("a shell");
-        let mut pipe = writer.stdin.take().expect("piped");
-        std::io::Write::write_all(&mut pipe, IMITATION.as_bytes()).expect("it reads");
-        drop(pipe);
-        assert!(writer.wait().expect("our child").success());
+        write_script(&home.path().join("systemctl"), IMITATION);
         fs::create_dir(home.path().join("proc")).expect("a directory");
         let bench = Self { home, may_be_followed: |_| true, by_files: |_| Ok(Vec::new()) };
         bench.write("boss.target", "active");

@@ -6,7 +6,7 @@ use super::*;
 fn a_demote_waits_for_every_unit_and_names_those_still_active() {
     let bench = Bench::new("ConsistsOf=a.service b.service");
     bench.write("a.service", "active");
-    let why = bench.stop(&[], false, Duration::from_millis(400)).expect_err("one is active");
+    let why = bench.stop(&[], false, Duration::from_secs(2)).expect_err("one is active");
     assert!(why.starts_with("still active: a.service"), "{why}");
     assert!(why.ends_with("see `systemctl status a.service`"), "{why}");
     assert_eq!(bench.lines("log")[0], "stop boss.target a.service b.service");
@@ -24,7 +24,7 @@ fn a_demote_waits_for_every_unit_and_names_those_still_active() {
 fn a_process_that_outlives_its_unit_is_waited_for_and_named() {
     let bench = Bench::new("Wants=cron.service");
     let mut job = bench.process_of("cron.service");
-    let why = bench.stop(&[], false, Duration::from_millis(400)).expect_err("a job runs");
+    let why = bench.stop(&[], false, Duration::from_secs(2)).expect_err("a job runs");
     let wanted = format!("still running: process {} (sleep) of cron.service: see", job.id());
     assert!(why.starts_with(&wanted), "{why}");
     assert!(job.try_wait().expect("our child").is_none(), "it was not ended");
