@@ -28,38 +28,30 @@ fn the_boss_locks_all_its_code_and_a_follower_gives_back_what_it_does_not_run() 
     (0..3).for_each(|node| bed.allow_realtime(node));
     bed.start_all().expect("started");
     let first = bed.boss();
+    // A request for the status runs code that a node at rest does not, so each is asked only once.
+    let processes =
+        [0, 1, 2].map(|node| [bed.node(node).executor().expect("it runs"), bed.elector_of(node)]);
+    let code_of = |node: usize| processes[node].map(code_in);
     let is_whole = |code: &Code| code.in_memory == code.all && code.locked == code.all;
-    let [code, _] = code_of(&bed, first.index);
+    let [code, _] = code_of(first.index);
     assert!(is_whole(&code), "{code:?}");
     // A promote waits only for the lock of the executor.
-    until("an elector with all its code", || {
-        is_whole(&code_of(&bed, first.index)[1]).then_some(())
-    });
+    until("an elector with all its code", || is_whole(&code_of(first.index)[1]).then_some(()));
 
     let resign = control::interface::Resign { force: None };
     until("a resignation that is accepted", || bed.client(first.index).resign(&resign).ok());
     let second = bed.boss_after(&first);
-    // The kernel maps up to 2 MB again for each page that is used. So this shows only that code is given
-    // back; the bench measures how much.
-    let is_light = |code: &Code| {
-        (code.all / 10..code.all / 2).contains(&code.locked) && code.in_memory < code.all / 10 * 9
-    };
-    until("a former boss that has given back code", || {
-        code_of(&bed, first.index).iter().all(is_light).then_some(())
+    let is_light =
+        |code: &Code| code.locked > code.all / 10 && code.locked.max(code.in_memory) < code.all / 2;
+    until("a former boss with less than half of its code", || {
+        code_of(first.index).iter().all(is_light).then_some(())
     });
     // The new boss has tried to give back its code at the same time.
-    let code = code_of(&bed, second.index);
+    let code = code_of(second.index);
     assert!(code.iter().all(|code| code.locked == code.all), "{code:?}");
     // The kernel may unmap locked pages, until the lock is renewed.
-    until("a boss with all its code", || {
-        code_of(&bed, second.index).iter().all(is_whole).then_some(())
-    });
+    until("a boss with all its code", || code_of(second.index).iter().all(is_whole).then_some(()));
     bed.judge(Some(&second));
-}
-
-/// Returns the code of the executor and of the elector.
-fn code_of(bed: &Bed, node: usize) -> [Code; 2] {
-    [bed.node(node).executor().expect("it runs"), bed.elector_of(node)].map(code_in)
 }
 
 /// Reads the ranges of a process, see proc_pid_smaps(5).
