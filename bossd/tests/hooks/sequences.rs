@@ -10,7 +10,7 @@ use bossd::hooks::plan::{Call, HookEvent, plan};
 use election::Span;
 use tokio::sync::watch;
 
-use crate::scripts::{Bench, LONG, NOTE, all_gone, eventually, facts, names, run, texts};
+use crate::scripts::{Bench, LONG, NOTE, all_gone, eventually, facts, lives, names, run, texts};
 
 #[test]
 fn hooks_run_ascending_and_are_demoted_in_the_exact_reverse() {
@@ -246,5 +246,25 @@ fn a_failed_follow_hook_does_not_prevent_the_next_hook() {
         let steps = bench.notify(&bench.calls(HookEvent::Follow, None)).await;
         assert_eq!(steps[0].outcome, HookOutcome::Signalled(11));
         assert_eq!(bench.lines("log"), ["follow 20-b"]);
+    });
+}
+
+#[test]
+fn a_hook_that_has_ended_while_the_executor_stood_still_is_not_reported_as_killed() {
+    run(async {
+        let bench = Bench::new();
+        bench.hook("10-a", "echo $$ >>@/pids; until [ -e @/go ]; do sleep 0.01; done");
+        let cut = async {
+            eventually(|| !bench.pids().is_empty()).await;
+            std::fs::write(bench.path("go"), "").unwrap();
+            // Nothing else runs on this thread meanwhile.
+            while lives(bench.pids()[0]) {
+                std::thread::yield_now();
+            }
+            Cut::Urgent
+        };
+        let calls = bench.calls(HookEvent::Demote, None);
+        let step = bench.runner.run(&calls[0], &mut || true, cut).await;
+        assert_eq!(step.outcome, HookOutcome::Done);
     });
 }

@@ -153,7 +153,11 @@ impl Direct {
         let mut output = Output::of(Pipes::of_child(&mut gate.child), call, None, last_lines);
         let outcome = tokio::select! {
             status = gate.child.wait() => ended(status),
-            cut = cut => HookOutcome::Killed(cut),
+            cut = cut => match gate.child.try_wait() {
+                // This process stood still while the hook ended.
+                Ok(Some(status)) => ended(Ok(status)),
+                _ => HookOutcome::Killed(cut),
+            },
             never = output.pump_for_ever() => match never {},
         };
         // What a successful hook leaves running is left to `background`.
