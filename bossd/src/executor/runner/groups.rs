@@ -6,12 +6,13 @@
 #![allow(clippy::disallowed_methods, reason = "nothing here runs on the permit's loop")]
 
 use std::fs;
-use std::io;
+use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use nix::unistd::{AccessFlags, access};
+use tokio::sync::oneshot;
 use tracing::{debug, info};
 
 use super::cgroup::trees;
@@ -96,6 +97,12 @@ impl HookGroups {
 }
 
 impl Group {
+    /// Returns a group whose files a test provides.
+    #[cfg(test)]
+    pub(super) fn at(directory: &Path) -> Self {
+        Self { directories: vec![directory.to_owned()] }
+    }
+
     /// Returns the processes in the group.
     pub fn members(&self) -> Vec<i32> {
         let list = self.directories.first().map(|group| fs::read_to_string(group.join(PROCESSES)));
@@ -104,14 +111,21 @@ impl Group {
     }
 
     /// Kills all processes in the group at once, including those that are being forked, if the
-    /// kernel supports it. Runs on a thread, because it may wait for the kernel.
+    /// kernel supports it. Runs on a thread, because it may wait for the kernel. If this is dropped,
+    /// a late thread kills nothing: the next hook may be in the group by then.
     pub async fn kill(&self) {
         let files: Vec<_> =
             self.directories.iter().map(|group| group.join("cgroup.kill")).collect();
-        let killing = tokio::task::spawn_blocking(move || {
-            for file in files.iter().filter(|file| file.exists()) {
-                let _ = fs::write(file, "1");
+        let (done, killing) = oneshot::channel();
+        tokio::task::spawn_blocking(move || {
+            for file in files {
+                if let Ok(mut file) = fs::OpenOptions::new().write(true).open(file)
+                    && !done.is_closed()
+                {
+                    let _ = file.write_all(b"1");
+                }
             }
+            let _ = done.send(());
         });
         let _ = killing.await;
     }

@@ -19,6 +19,7 @@ mod spared;
 mod watched;
 pub mod work;
 
+use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
@@ -84,22 +85,19 @@ pub async fn kill(
     // No other process can have this id: it is a child that was not waited for, or it has ended.
     let ours = |process: &Process| process.parent == std::process::id().cast_signed();
     let known: BTreeSet<_> = Process::read(root).into_iter().filter(ours).collect();
-    let of_group = |tree: &ProcessTree| {
-        let members = group.map(Group::members).unwrap_or_default();
-        let mut members: Vec<_> = members.into_iter().filter_map(Process::read).collect();
-        if members.iter().any(|process| process.pid != root) {
-            // A service of an earlier call may be in the same group.
-            let others = bystanders.with_descendants(tree);
-            members.retain(|process| {
-                process.pid == root || !(others.contains(process) || spared.contains(tree, process))
-            });
-        }
-        members.retain(|process| process.lives);
-        members
+    // Returns the processes of the hook, and the others: a service of an earlier call may be in the
+    // same group. Both come from one reading, because the group changes while the hook is killed.
+    let in_group = |tree: &ProcessTree| -> (Vec<_>, Vec<_>) {
+        let members = group.map(Group::members).unwrap_or_default().into_iter();
+        let members = members.filter_map(Process::read).filter(|process| process.lives);
+        let earlier = LazyCell::new(|| bystanders.with_descendants(tree));
+        members.partition(|process| {
+            process.pid == root || !(earlier.contains(process) || spared.contains(tree, process))
+        })
     };
     let at_once = async {
         if let Some(group) = group
-            && of_group(&ProcessTree::look()).len() == group.members().len()
+            && in_group(&ProcessTree::look()).1.is_empty()
         {
             tokio::select! {
                 () = group.kill() => {}
@@ -110,7 +108,7 @@ pub async fn kill(
     let one_by_one = kill_repeatedly(known, Some(root), |tree| {
         let mut found = adopted(tree, spared);
         found.retain(|process| !bystanders.0.contains(process));
-        found.extend(of_group(tree));
+        found.extend(in_group(tree).0);
         found
     });
     // Both must end before anything else is started in that group.
@@ -370,6 +368,11 @@ const BETWEEN_WALKS: Span = Span::from_millis(1);
 
 #[cfg(test)]
 mod tests {
+    use std::path::PathBuf;
+
+    use nix::sys::stat::Mode;
+    use nix::unistd::mkfifo;
+
     use super::*;
 
     #[test]
@@ -385,6 +388,71 @@ mod tests {
         child.kill().unwrap();
         child.wait().unwrap();
         assert!(!before.still_lives());
+    }
+
+    #[tokio::test]
+    async fn a_group_with_a_service_is_not_killed_at_once_whenever_a_process_of_the_hook_ends() {
+        let sleep = || std::process::Command::new("sleep").arg("60").spawn().unwrap();
+        let mut service = sleep();
+        let bystanders = Bystanders(Process::read(as_pid(service.id())).into_iter().collect());
+        for listed_at in 0..4 {
+            let home = tempfile::tempdir().unwrap();
+            let (list, at_once) =
+                (home.path().join("cgroup.procs"), home.path().join("cgroup.kill"));
+            std::fs::write(&at_once, "").unwrap();
+            // The list has the child of the hook only in one reading.
+            let (mut hook, mut child) = (sleep(), sleep());
+            let with_child = format!("{}\n{}\n", service.id(), child.id());
+            let alone = format!("{}\n", service.id());
+            let texts = (0..)
+                .map(move |at| if at == listed_at { with_child.clone() } else { alone.clone() });
+            serve(list, texts);
+            kill(hook.id(), Some(&Group::at(home.path())), &bystanders, &Spared::default()).await;
+            child.kill().and_then(|()| child.wait()).and_then(|_| hook.wait()).unwrap();
+            assert_eq!(std::fs::read_to_string(at_once).unwrap(), "", "reading {listed_at}");
+        }
+        service.kill().and_then(|()| service.wait()).unwrap();
+    }
+
+    /// Gives each reader of `path` the next text, on a thread that is left behind.
+    fn serve(path: PathBuf, texts: impl Iterator<Item = String> + Send + 'static) {
+        let renew = |path: &PathBuf| {
+            let next = path.with_extension("next");
+            mkfifo(&next, Mode::S_IRWXU)?;
+            std::fs::rename(next, path)
+        };
+        renew(&path).unwrap();
+        std::thread::spawn(move || {
+            for text in texts {
+                let mut pipe = std::fs::OpenOptions::new().write(true).open(&path)?;
+                renew(&path)?;
+                io::Write::write_all(&mut pipe, text.as_bytes())?;
+            }
+            io::Result::Ok(())
+        });
+    }
+
+    #[test]
+    fn a_kill_of_a_group_that_was_given_up_is_not_done_later() {
+        let home = tempfile::tempdir().unwrap();
+        let at_once = home.path().join("cgroup.kill");
+        std::fs::write(&at_once, "").unwrap();
+        let mut runtime = tokio::runtime::Builder::new_current_thread();
+        runtime.max_blocking_threads(1).build().unwrap().block_on(async {
+            // The thread of the kill is late.
+            let (go_on, wait) = std::sync::mpsc::channel::<()>();
+            tokio::task::spawn_blocking(move || wait.recv());
+            let group = Group::at(home.path());
+            tokio::select! {
+                biased;
+                () = group.kill() => panic!("there is no thread"),
+                () = std::future::ready(()) => drop(go_on),
+            }
+            tokio::task::spawn_blocking(|| ()).await.unwrap();
+            assert_eq!(std::fs::read_to_string(&at_once).unwrap(), "", "it hits the next hook");
+            group.kill().await;
+            assert_eq!(std::fs::read_to_string(&at_once).unwrap(), "1");
+        });
     }
 
     #[test]
