@@ -70,10 +70,27 @@ pub fn began(stat: &str) -> Option<u64> {
     number(stat, 22)
 }
 
-/// Field number `field` of proc(5). The second field, a name in brackets, can contain anything.
+/// The state of a process or thread, from its /proc/PID/stat. `R` is one that runs or waits for a
+/// processor.
+pub fn state(stat: &str) -> Option<&str> {
+    text(stat, 3)
+}
+
+/// The size of the environment of a process, from its /proc/PID/stat. Returns `None` while the kernel
+/// loads a program into it, which sets the start of the code last.
+pub fn size_of_environment(stat: &str) -> Option<u64> {
+    number(stat, 26).filter(|start_of_code| *start_of_code != 0)?;
+    number(stat, 51)?.checked_sub(number(stat, 50)?)
+}
+
 fn number(stat: &str, field: usize) -> Option<u64> {
+    text(stat, field)?.parse().ok()
+}
+
+/// Field number `field` of proc(5). The second field, a name in brackets, can contain anything.
+fn text(stat: &str, field: usize) -> Option<&str> {
     let (_, after_name) = stat.rsplit_once(')')?;
-    after_name.split_whitespace().nth(field - 3)?.parse().ok()
+    after_name.split_whitespace().nth(field - 3)
 }
 
 const SIGKILL: u64 = 1 << (nix::libc::SIGKILL - 1);

@@ -11,6 +11,7 @@ use nix::unistd::{Pid, getsid};
 use super::units::Followers;
 use crate::executor::runner::cgroup::ManagerGroups;
 use crate::executor::runner::tree::Watched;
+use crate::parent::{size_of_environment, state};
 
 /// Finds the processes of units.
 #[derive(Debug, Clone)]
@@ -75,20 +76,20 @@ impl UnitProcess {
     /// Returns whether the process runs and belongs to no stop command. systemd gives each command a
     /// session, and sets `SERVICE_RESULT` only for `ExecStop=` and `ExecStopPost=`.
     fn does_the_job(&self) -> bool {
-        let read =
-            |pid: i32, file| std::fs::read(format!("/proc/{pid}/{file}")).unwrap_or_default();
-        let is_mark = |variable: &[u8]| variable.starts_with(b"SERVICE_RESULT=");
-        let is_marked = |pid| read(pid, "environ").split(|byte| *byte == 0).any(is_mark);
+        let arguments = || std::fs::read(format!("/proc/{}/cmdline", self.pid)).unwrap_or_default();
         let Ok(session) = getsid(Some(Pid::from_raw(self.pid))) else { return false };
         // A process that starts or ends has no arguments, or the name that systemd gives it meanwhile.
-        let has_program = || read(self.pid, "cmdline").first().is_some_and(|first| *first != b'(');
+        let has_program = || arguments().first().is_some_and(|first| *first != b'(');
         // Before it gets that name, it is a copy of systemd.
         let program = std::fs::read_link(format!("/proc/{}/exe", self.pid)).unwrap_or_default();
         let name = program.file_name().unwrap_or_default().to_string_lossy();
         if ["systemd", "systemd-executor"].contains(&name.trim_end_matches(" (deleted)")) {
             return false;
         }
-        has_program() && !is_marked(self.pid) && !is_marked(session.as_raw()) && has_program()
+        has_program()
+            && !may_be_marked(self.pid)
+            && !may_be_marked(session.as_raw())
+            && has_program()
     }
 
     /// Asks the process to end in order, as systemd does.
@@ -111,6 +112,18 @@ impl fmt::Display for UnitProcess {
         let name = std::fs::read_to_string(format!("/proc/{}/comm", self.pid)).unwrap_or_default();
         write!(out, "process {} ({}) of {}", self.pid, name.trim(), self.unit)
     }
+}
+
+/// Returns whether the environment of a process has the mark of a stop command, or was not read whole.
+/// The kernel shows none of it, or only its beginning, if the process replaces its program meanwhile.
+fn may_be_marked(pid: i32) -> bool {
+    let Ok(environment) = std::fs::read(format!("/proc/{pid}/environ")) else { return false };
+    let stat = std::fs::read(format!("/proc/{pid}/stat")).unwrap_or_default();
+    let stat = String::from_utf8_lossy(&stat);
+    let has_ended = matches!(state(&stat), None | Some("Z" | "X"));
+    let is_whole = size_of_environment(&stat) == Some(environment.len() as u64);
+    let is_mark = |variable: &[u8]| variable.starts_with(b"SERVICE_RESULT=");
+    environment.split(|byte| *byte == 0).any(is_mark) || !(is_whole || has_ended)
 }
 
 /// Describes the first few processes.
@@ -196,6 +209,30 @@ pub(super) mod tests {
         for mut child in children {
             child.kill().and_then(|()| child.wait()).expect("our child");
         }
+    }
+
+    #[test]
+    fn a_stop_command_that_replaces_its_program_never_does_the_job() {
+        let again = "exec sh -c \"$0\" \"$0\"";
+        let mut command = Command::new("sh");
+        command.args(["-c", again, again]).env("SERVICE_RESULT", "success");
+        let mut child = command.spawn().expect("a shell");
+        let process = UnitProcess { unit: "a.service".to_owned(), pid: child.id().cast_signed() };
+        let wrong = (0..20_000).filter(|_| process.does_the_job()).count();
+        child.kill().and_then(|()| child.wait()).expect("our child");
+        assert_eq!(wrong, 0);
+    }
+
+    #[test]
+    fn a_daemon_without_an_environment_does_the_job() {
+        let home = tempfile::tempdir().expect("a directory");
+        let mut sleep = Command::new("/bin/sleep");
+        let mut child = started(home.path(), "a.service", sleep.arg("60").env_clear());
+        let process = UnitProcess { unit: "a.service".to_owned(), pid: child.id().cast_signed() };
+        // The kernel shows the arguments a moment before the rest.
+        let does_the_job = (0..20_000).any(|_| process.does_the_job());
+        child.kill().and_then(|()| child.wait()).expect("our child");
+        assert!(does_the_job);
     }
 
     #[test]
