@@ -4,18 +4,22 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::thread;
 
 use election::Span;
+use nix::unistd::{Pid, gettid};
 use tokio::sync::mpsc;
 
 use crate::clock;
+use crate::parent::state;
 
-/// If no process is read in twice this time, the present one is skipped. Normally some thousand are
-/// read in it.
+/// If the search sleeps at one process for this time, that process is skipped. Normally some thousand
+/// are read in it.
 const PATIENCE: Span = Span::from_millis(50);
+/// A search that only waits for a processor gets that time so often, for all processes together.
+const MOST_DELAYS: u64 = 20;
 /// After this many skipped processes the search ends, because a demote cannot wait for more.
 const MOST_HELD: usize = 3;
 
@@ -25,6 +29,8 @@ pub(super) struct Environs {
     question: Arc<EnvironQuestion>,
     held: Vec<i32>,
     gave_up: bool,
+    /// How often the search stayed at a process for `PATIENCE`.
+    delays: u64,
 }
 
 #[derive(Debug)]
@@ -67,6 +73,7 @@ impl Environs {
             question: Arc::new(EnvironQuestion { proc: proc.to_owned(), wanted, is_start }),
             held: Vec::new(),
             gave_up: false,
+            delays: 0,
         }
     }
 
@@ -96,12 +103,15 @@ impl Environs {
 
     /// Reads the processes one after the other on a thread. If one cannot be read, the thread is
     /// left behind, and this returns the index of that process.
-    async fn ask(&self, pids: &[i32], found: &mut ProcessesFound) -> Option<usize> {
+    async fn ask(&mut self, pids: &[i32], found: &mut ProcessesFound) -> Option<usize> {
         let (sender, mut answers) = mpsc::unbounded_channel();
         let at = Arc::new(AtomicUsize::new(0));
+        let reader = Arc::new(OnceLock::new());
         let asking = {
             let (question, pids, at) = (self.question.clone(), pids.to_vec(), at.clone());
+            let reader = reader.clone();
             move || {
+                let _ = reader.set(gettid());
                 for (place, pid) in pids.iter().enumerate() {
                     at.store(place, Ordering::Relaxed);
                     if let Some(answer) = question.ask_about(*pid)
@@ -117,7 +127,7 @@ impl Environs {
             asking();
         }
         drop(asking);
-        let mut before = None;
+        let (mut before, mut slept) = (None, false);
         loop {
             tokio::select! {
                 biased;
@@ -127,12 +137,25 @@ impl Environs {
                 },
                 _ = clock::pause(PATIENCE) => {
                     let now = at.load(Ordering::Relaxed);
+                    let sleeps = reader.get().is_some_and(|thread| !is_runnable(*thread));
                     if before.replace(now) == Some(now) {
-                        return Some(now);
+                        self.delays += 1;
+                        if slept && sleeps || self.delays > MOST_DELAYS {
+                            return Some(now);
+                        }
                     }
+                    slept = sleeps;
                 }
             }
         }
+    }
+}
+
+/// Returns whether a thread of this process runs, waits only for a processor, or has ended.
+fn is_runnable(thread: Pid) -> bool {
+    match fs::read_to_string(format!("/proc/self/task/{thread}/stat")) {
+        Ok(stat) => state(&stat) == Some("R"),
+        Err(_) => true,
     }
 }
 
@@ -228,6 +251,19 @@ mod tests {
         assert_eq!(environs.search(vec![1, 2, 3]).await.having, [1, 3]);
         assert_eq!(environs.held(), [2]);
         let_go(&pipe);
+    }
+
+    #[tokio::test]
+    async fn a_search_that_is_only_slow_skips_no_process() {
+        // The thread needs several times the patience for this, as if it had to wait for a processor.
+        let proc = with(&[(1, "")]);
+        let environment = [&vec![0; 5_000_000][..], b"BOSS_RUN=/run/boss"].concat();
+        fs::write(proc.path().join("1/environ"), environment).expect("written");
+        let mut environs = Environs::new(proc.path(), "BOSS_RUN", Path::new(RUN));
+        let begun = clock::now();
+        let found = environs.search(vec![1]).await.having;
+        let is_too_slow = begun.elapsed(clock::now()) >= PATIENCE.times(MOST_DELAYS);
+        assert!(found == [1] && environs.held().is_empty() || is_too_slow, "{environs:?}");
     }
 
     #[tokio::test]

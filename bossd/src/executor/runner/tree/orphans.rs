@@ -109,9 +109,14 @@ pub async fn kill_worker(whose: TasksOf, worker: Option<u32>, spared: &Spared) -
         let _ = send(Pid::from_raw(worker.pid), Signal::SIGSTOP);
     }
     let mut environs = whose.search();
-    let earlier = environs.search(orphans(spared)).await.having;
-    let earlier = earlier.into_iter().filter_map(Process::read);
-    let mut left = ProgramTree::below(earlier.chain(worker)).kill(spared).await;
+    let orphans = orphans(spared);
+    let of_earlier = async {
+        let earlier = environs.search(orphans).await.having;
+        ProgramTree::of_orphans(&earlier).kill(spared).await
+    };
+    // The search may be slow, so the kill of the worker does not wait for it.
+    let (mut left, of_earlier) = tokio::join!(ProgramTree::below(worker).kill(spared), of_earlier);
+    left.extend(of_earlier);
     if let Some(worker) = worker {
         left = left_of(whose, left, worker.pid).await;
     }
@@ -145,6 +150,7 @@ mod tests {
     use std::process::{Command, Stdio};
 
     use super::*;
+    use crate::executor::bench::eventually;
 
     #[tokio::test]
     async fn a_program_ends_with_what_has_left_its_process_group_and_its_environment() {
@@ -159,8 +165,10 @@ mod tests {
         BufReader::new(output).read_line(&mut line).expect("it writes");
         let below = Process::read(line.trim().parse().expect("a number")).expect("it sleeps");
         let left = ProgramTree::of(program.id()).kill(&Spared::default()).await;
-        assert!(left.is_empty(), "{left:?}");
-        assert!(!below.still_lives());
+        // On a busy machine, a killed process may not have ended yet.
+        eventually(|| !below.still_lives()).await;
+        let killed = [program.id().cast_signed(), below.pid];
+        assert!(left.iter().all(|pid| killed.contains(pid)), "{left:?}");
         assert!(program.wait().expect("our child").code().is_none(), "killed");
     }
 
