@@ -1,12 +1,13 @@
 //! Talks to systemd without waiting for it: threads give the orders, ask the questions and wait for
 //! the answers. For an urgent demote, which may have less time than a busy systemd needs.
 
+use std::collections::BTreeSet;
 use std::sync::mpsc::{self, Receiver, TryRecvError};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use super::systemctl::Systemctl;
-use super::units::{Followers, UnitProperties};
+use super::units::{Followers, UnitProperties, has_job};
 
 /// The orders to systemd and the questions about the units that follow the boss.
 #[derive(Debug)]
@@ -20,8 +21,8 @@ pub(super) struct Dialog {
     failed_orders: Vec<(Vec<String>, How)>,
     /// The units of the last order that comes before all starts.
     first: Vec<String>,
-    /// An order has succeeded.
-    has_taken: bool,
+    /// The units of the orders that have succeeded.
+    taken: BTreeSet<String>,
     /// An order was given again after it had failed.
     has_repeated: bool,
     /// When the last order was given.
@@ -54,6 +55,15 @@ pub(super) struct Answer {
     /// The units, including those that systemd has added.
     pub(super) followers: Followers,
     pub(super) properties: UnitProperties,
+    /// The units whose orders had succeeded before the question.
+    taken: BTreeSet<String>,
+}
+
+impl Answer {
+    /// Returns whether a unit may still start. An order to stop it cancels a start that is queued.
+    pub(super) fn may_start(&self, unit: &str) -> bool {
+        !self.taken.contains(unit) && self.properties.get(unit).is_some_and(has_job)
+    }
 }
 
 impl Dialog {
@@ -64,7 +74,7 @@ impl Dialog {
             orders: Vec::new(),
             failed_orders: Vec::new(),
             first: Vec::new(),
-            has_taken: false,
+            taken: BTreeSet::new(),
             has_repeated: false,
             ordered: Instant::now(),
             question: None,
@@ -115,14 +125,14 @@ impl Dialog {
             return;
         }
         let (systemd, mut followers) = (self.systemd.clone(), followers.clone());
-        let is_first = !self.is_there;
+        let (is_first, taken) = (!self.is_there, self.taken.clone());
         let answer = on_thread(move || {
             let properties = if is_first {
                 systemd.ask_first(&mut followers)
             } else {
                 systemd.ask(&mut followers, &[])
             };
-            properties.map(|properties| Answer { followers, properties })
+            properties.map(|properties| Answer { followers, properties, taken })
         });
         self.question = Some((Instant::now(), answer));
     }
@@ -152,7 +162,7 @@ impl Dialog {
         for order in std::mem::take(&mut self.orders) {
             match result_of(&order.result) {
                 None => self.orders.push(order),
-                Some(Ok(())) => self.has_taken = true,
+                Some(Ok(())) => self.taken.extend(order.units),
                 Some(Err(why)) => {
                     self.failed(why);
                     self.failed_orders.push((order.units, order.how));
@@ -192,7 +202,7 @@ impl Dialog {
         self.are_given()
             && self.failed_orders.is_empty()
             && !may_fail_again
-            && (self.has_taken || !self.orders.is_empty())
+            && !(self.taken.is_empty() && self.orders.is_empty())
     }
 
     /// Returns whether the last order was answered, or has waited long enough for that.

@@ -8,9 +8,10 @@ use super::mounts::MountPoint;
 use super::systemctl::Properties;
 
 /// The properties to query for the target and for each unit.
-pub(super) const ASKED: [&str; 10] = [
+pub(super) const ASKED: [&str; 11] = [
     "Id",
     "ActiveState",
+    "Job",
     "ConsistsOf",
     "PropagatesStopTo",
     "Wants",
@@ -239,6 +240,11 @@ impl Followers {
 /// Returns whether this state means that a unit has ended, as far as systemd knows.
 pub(crate) fn has_ended(state: &str) -> bool {
     matches!(state, "inactive" | "failed")
+}
+
+/// Returns whether systemd has queued a start or a stop of this unit. It does not say which.
+pub(super) fn has_job(properties: &Properties) -> bool {
+    properties.get("Job").is_some_and(|job| !matches!(job.as_str(), "" | "0"))
 }
 
 /// Returns the units that these properties name.

@@ -14,9 +14,9 @@
 //! A hook may have started a unit that is not recorded yet. If systemd is busy, such units are found
 //! by their files, and end like the others.
 //!
-//! The demote has succeeded if no process is left and systemd reports the units inactive. A busy
-//! systemd reports nothing, but it has the order, and handles it before it starts anything
-//! (`early_order`).
+//! The demote has succeeded if no process is left and systemd reports the units inactive, without a
+//! queued start. A busy systemd reports nothing, but it has the order, and handles it before it starts
+//! anything (`early_order`).
 
 use std::collections::BTreeSet;
 use std::sync::mpsc::Receiver;
@@ -46,7 +46,7 @@ pub(super) struct UrgentStop<'s> {
     half_time: Instant,
     has_killed: bool,
     end: Instant,
-    /// The units that were active when systemd last answered.
+    /// The units that were active or about to start when systemd last answered.
     active: Vec<String>,
     /// systemd has reported all units inactive, and no process was found since.
     is_proven: bool,
@@ -116,9 +116,9 @@ impl<'s> UrgentStop<'s> {
         }
         loop {
             if let Some(answer) = self.systemd.hear() {
-                self.learn(answer);
+                self.learn(&answer);
             }
-            // Time alone changes this. A signal must not act on a delay that the search has not seen.
+            // Time alone changes this. SIGTERM must not follow from a delay that the search has not seen.
             let works = self.systemd.works();
             self.search_files(works);
             self.take_killable();
@@ -149,15 +149,17 @@ impl<'s> UrgentStop<'s> {
     }
 
     /// Takes an answer, and has systemd stop the units that are new in it.
-    fn learn(&mut self, answer: Answer) {
+    fn learn(&mut self, answer: &Answer) {
         self.search = FileSearch::Over;
-        self.merge(answer.followers);
+        self.merge(answer.followers.clone());
         if self.ordered.is_empty() && !self.stop.has_nothing_to_stop(&answer.properties) {
             self.stop.add_instances();
             self.active = self.stop.followers.units();
             return self.order(self.active.clone(), false);
         }
-        self.active = self.stop.followers.still_active(&answer.properties);
+        let active = self.stop.followers.still_active(&answer.properties);
+        self.active = self.stop.followers.units();
+        self.active.retain(|unit| active.contains(unit) || answer.may_start(unit));
         self.is_proven = self.active.is_empty();
         let is_again = Instant::now() >= self.again_at && self.systemd.is_settled();
         let is_due = |unit: &&String| is_again || !self.ordered.contains(*unit);

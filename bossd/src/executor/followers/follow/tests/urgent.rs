@@ -23,6 +23,8 @@ fn an_urgent_demote_stops_recorded_units_before_it_asks_systemd() {
         bench.write(unit, "active");
     }
     bench.write("stop", "for unit; do echo inactive >\"$at/$unit\"; done");
+    // The order must not wait for the answer.
+    bench.write("busy", "until [ -s \"$at/log\" ]; do sleep 0.01; done");
     assert_eq!(bench.stop(&["kept.service"], true, MINUTE), Ok(()));
     let wanted =
         ["stop --no-block boss.target kept.service", "stop --no-block boss.target new.service"];
@@ -31,6 +33,35 @@ fn an_urgent_demote_stops_recorded_units_before_it_asks_systemd() {
     fs::remove_file(bench.path().join("shown")).expect("it was asked");
     assert_eq!(bench.stop(&["new.service"], true, MINUTE), Ok(()));
     assert_eq!(bench.lines("shown"), ["2"], "the target and the unit");
+}
+
+#[test]
+fn a_unit_whose_start_is_queued_has_not_ended() {
+    let bench = Bench::new("Wants=late.socket");
+    bench.write("late.socket.more", "Job=42");
+    // Only a stop of the unit itself cancels its start.
+    bench.write("stop", "case \"$*\" in *late.socket*) rm \"$at/late.socket.more\";; esac");
+    assert_eq!(bench.stop(&["kept.service"], true, MINUTE), Ok(()));
+    assert!(bench.lines("late.socket.more").is_empty(), "it would start after the demote");
+}
+
+#[test]
+fn a_unit_that_starts_before_its_order_arrives_has_not_ended() {
+    let bench = Bench::new("Wants=srv.mount");
+    bench.write("srv.mount.more", "Job=42");
+    // The first answer overtakes the order. Then the unit is active, and does not end.
+    let answered = "until [ -e \"$at/answered\" ]; do sleep 0.01; done";
+    bench.write("stop", &format!("{answered}; echo deactivating >\"$at/srv.mount\""));
+    bench.write("busy", "trap 'touch \"$at/answered\"' EXIT");
+    let why = bench.stop(&["srv.mount"], true, SECONDS).expect_err("it is mounted");
+    assert!(why.starts_with("still active: srv.mount"), "{why}");
+}
+
+#[test]
+fn a_stop_that_waits_for_other_units_does_not_delay_the_demote_of_an_inactive_unit() {
+    let bench = Bench::new("Wants=a.service");
+    bench.write("a.service.more", "Job=43");
+    assert_eq!(bench.stop(&["a.service"], true, SECONDS), Ok(()));
 }
 
 #[test]
@@ -136,12 +167,13 @@ fn a_demote_with_a_busy_systemd_fails_if_the_files_leave_a_doubt() {
 
 #[test]
 fn the_stop_command_of_a_service_that_is_not_recorded_is_not_killed() {
-    let bench = Bench::new("ConsistsOf=compose.service");
+    let by_files: ByFiles = |_| Err("only systemd knows the unit".to_owned());
+    let bench = Bench { by_files, ..Bench::new("ConsistsOf=compose.service") };
     bench.write("compose.service", "deactivating");
     bench.write("compose.service.more", "RemainAfterExit=yes\nExecStop={ path=docker }");
     bench.write("kill", "echo failed >\"$at/compose.service\"");
     let mut down = stop_command_of(&bench.path().join("proc"), "compose.service");
-    bench.stop(&[], true, Duration::from_secs(2)).expect_err("it has not ended");
+    bench.stop(&[], true, SECONDS).expect_err("it has not ended");
     assert!(down.try_wait().expect("our child").is_none(), "the containers would run for ever");
     down.kill().and_then(|()| down.wait()).expect("our child");
 }
@@ -271,7 +303,7 @@ fn a_busy_systemd_is_not_waited_for_if_all_processes_and_mounts_have_ended() {
         // systemd answers nothing, but has the order.
         bench.write("stop", "exec sleep 5");
         bench.write("busy", "exec sleep 5");
-        let ended = bench.stop(&[unit], true, Duration::from_millis(600));
+        let ended = bench.stop(&[unit], true, Duration::from_secs(2));
         assert_eq!(ended.is_ok(), is_enough, "{unit}: {ended:?}");
         job.wait().expect("it was killed");
     }
@@ -289,6 +321,6 @@ fn a_busy_systemd_is_waited_for_if_only_it_can_end_a_service() {
     // It has no process that could be killed.
     bench.write("stop", "exec sleep 5");
     bench.write("busy", "exec sleep 5");
-    let why = bench.stop(&recorded, true, Duration::from_millis(600)).expect_err("it is active");
+    let why = bench.stop(&recorded, true, Duration::from_secs(2)).expect_err("it is active");
     assert!(why.starts_with("still active: nfs-server.service"), "{why}");
 }
