@@ -244,7 +244,10 @@ mod tests {
         assert_eq!(usual(), Ok(Daemon::First));
         assert_eq!(server.daemons(), [Daemon::First, instance("db"), instance("web")]);
         // It was stopped and removed, and its socket is left.
+        let socket = db.local_addr().expect("bound");
         drop(db);
+        // A fork of another test has it until its exec.
+        while std::os::unix::net::UnixStream::connect_addr(&socket).is_ok() {}
         assert_eq!(server.daemons(), [Daemon::First, instance("web")]);
     }
 

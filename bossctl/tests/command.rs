@@ -34,6 +34,8 @@ fn without_a_daemon_it_is_69_and_says_what_to_do() {
         expect(&bossctl(&missing, verb), 69, "systemctl start bossd");
     }
     drop(UnixListener::bind(&missing).expect("a socket that no process serves any more"));
+    // A fork of another test has it until its exec.
+    while std::os::unix::net::UnixStream::connect(&missing).is_ok() {}
     expect(&bossctl(&missing, &["status"]), 69, "--socket");
 }
 

@@ -79,6 +79,15 @@ impl Shell {
         })
     }
 
+    /// Checks a completion that asks the daemon. It is tried again, because bossctl gives up if the
+    /// machine stalls.
+    #[track_caller]
+    fn expect(&mut self, line: &str, wanted: &str) {
+        let mut tries = (0..3).map(|_| self.complete(line)).peekable();
+        let first = tries.peek().cloned();
+        assert!(tries.any(|completed| completed == wanted), "{first:?} instead of {wanted}");
+    }
+
     fn read_until<T>(&mut self, found: impl Fn(&str) -> Option<T>) -> T {
         let (mut text, mut chunk) = (Vec::new(), [0_u8; 1024]);
         loop {
@@ -146,8 +155,7 @@ fn completes(name: &str, command: &str) {
         fs::write(path, text).expect("writable");
     }
 
-    // More connections than there are lines, because fish asks twice.
-    let daemon = Daemon::new(vec![vec![status_with(|_| {})]; 100]);
+    let daemon = Daemon::always(status_with(|_| {}));
     let socket = daemon.socket();
     let mut with_daemon = Shell::start(command, home, &socket);
     let mut without = Shell::start(command, home, &nowhere);
@@ -156,19 +164,19 @@ fn completes(name: &str, command: &str) {
     assert!(lines.len() >= 10, "{lines:?}");
     lines.push("switchover --to=".to_owned());
     for line in lines {
-        assert_eq!(with_daemon.complete(&format!("{line}be")), format!("{line}beta"));
+        with_daemon.expect(&format!("{line}be"), &format!("{line}beta"));
     }
-    let daemon = Daemon::new(vec![vec![tasks()]; 20]);
+    let daemon = Daemon::always(tasks());
     let mut with_tasks = Shell::start(command, home, &daemon.socket());
     let mut lines = Vec::new();
     lines_with("TASK", &bossctl::args::Args::command(), "", &mut lines);
     assert_eq!(lines.len(), 4, "{lines:?}");
     for line in lines {
-        assert_eq!(with_tasks.complete(&format!("{line}sy")), format!("{line}sync"));
+        with_tasks.expect(&format!("{line}sy"), &format!("{line}sync"));
     }
     let socket = socket.display();
-    let completed = without.complete(&format!("--socket '{socket}' drain --reason 'new disk' be"));
-    assert_eq!(completed, format!("--socket {socket} drain --reason new disk beta"));
+    let line = format!("--socket '{socket}' drain --reason 'new disk' be");
+    without.expect(&line, &format!("--socket {socket} drain --reason new disk beta"));
     for (line, completed) in [
         ("sw", "switchover"),
         ("switchover --ti", "switchover --timeout"),

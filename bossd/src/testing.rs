@@ -1,8 +1,11 @@
 //! Helpers for unit tests of several modules.
 
+use std::net::{Ipv4Addr, SocketAddr};
+use std::ops::Range;
 use std::process::Command;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU32, AtomicUsize, Ordering};
+use std::time::{Duration, Instant};
 
 /// Runs a test in a process of its own. `test` must be a closure in the function of the test, which is
 /// started again by its name.
@@ -39,4 +42,37 @@ pub(crate) fn waits(work: impl Future<Output = ()>) -> usize {
     });
     builder.build().expect("a runtime").block_on(work);
     count.load(Ordering::Relaxed)
+}
+
+/// Returns an address of loopback that no other test gets, and on which nothing listens. Its port is
+/// below those that the kernel gives to clients.
+pub(crate) fn free_address() -> SocketAddr {
+    const PORTS: Range<u32> = 20_000..26_000;
+    static NEXT: AtomicU32 = AtomicU32::new(0);
+    loop {
+        // Another process with tests begins elsewhere.
+        let step =
+            std::process::id().wrapping_mul(997).wrapping_add(NEXT.fetch_add(1, Ordering::Relaxed));
+        let port = u16::try_from(PORTS.start + step % (PORTS.end - PORTS.start)).expect("a port");
+        let address = SocketAddr::from((Ipv4Addr::LOCALHOST, port));
+        // A socket that is bound to try the port could live on in a fork of another test.
+        if !is_bound(port) {
+            return address;
+        }
+    }
+}
+
+/// Returns whether a socket for UDP has this port, see proc_net(5).
+fn is_bound(port: u16) -> bool {
+    let lists = ["udp", "udp6"].map(|list| std::fs::read_to_string(format!("/proc/net/{list}")));
+    lists.iter().flatten().any(|list| list.contains(&format!(":{port:04X} ")))
+}
+
+/// Waits until a socket that was dropped has gone. A fork of another test has it until its exec.
+pub(crate) fn until_closed(mut is_closed: impl FnMut() -> bool) {
+    let give_up = Instant::now() + Duration::from_secs(20);
+    while !is_closed() {
+        assert!(Instant::now() < give_up, "the socket stays open");
+        std::thread::yield_now();
+    }
 }

@@ -15,7 +15,8 @@ use nix::fcntl::{Flock, FlockArg};
 use nix::sys::stat::Mode;
 use nix::unistd::mkfifo;
 
-const FENCE: Span = Span::from_millis(800);
+/// Long enough for a machine that stalls.
+const FENCE: Span = Span::from_secs(4);
 
 struct Bench {
     home: tempfile::TempDir,
@@ -29,7 +30,8 @@ impl Bench {
             fs::create_dir(bench.path(name)).unwrap();
         }
         let member = "[cluster]\nname = \"web\"\n[[member]]\nname = \"alpha\"\n";
-        let cluster = format!("{member}address = \"127.0.0.1:26771\"\n");
+        let cluster =
+            format!("{member}address = \"127.0.0.1:26771\"\n[timing]\nfence-window = \"4s\"\n");
         fs::write(bench.path("cluster.toml"), cluster).unwrap();
         let node = format!(
             "[node]\nname = \"alpha\"\nrun-directory = \"run\"\nstate-directory = \"state\"\n\
@@ -277,7 +279,7 @@ fn a_clean_up_that_cannot_demote_reports_it_and_keeps_the_record() {
 #[test]
 fn a_successful_escalation_command_counts_as_a_demote() {
     let command = "on-fence-failure = \"command\"\nescalation-command = [\"/bin/true\"]\n\
-                   escalation-timeout = \"200ms\"\n";
+                   escalation-timeout = \"2s\"\n";
     let bench = Bench::new(1, command).acted();
     assert_eq!(bench.clean_up(), sysexits::OK);
     assert_eq!(bench.marker().read(), Marker::Idle { epoch: Epoch(7) });

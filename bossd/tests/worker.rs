@@ -201,7 +201,8 @@ async fn a_reload_goes_on_with_what_has_not_changed() {
     worker.configure(&format!("{}{file}", good("weight = -50")));
     let down = worker.next().await;
     assert_eq!((down.name.as_str(), down.state), ("down", CheckState::Ok), "the other is known");
-    fs::write(worker.path("down"), "new kernel\n").expect("written");
+    fs::write(worker.path("down.new"), "new kernel\n").expect("written");
+    fs::rename(worker.path("down.new"), worker.path("down")).expect("ours");
     let down = worker.next().await;
     assert_eq!((down.state, down.said.as_deref()), (CheckState::Failing, Some("new kernel")));
     worker.configure(&format!("{}{file}", good("fall = 3")));

@@ -1,6 +1,6 @@
 //! A daemon for tests of the command: a thread that sends prepared replies.
 
-use std::io::{Read, Write};
+use std::io::{self, Read, Write};
 use std::os::unix::net::UnixListener;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
@@ -26,6 +26,19 @@ impl Daemon {
         Self { directory, calls }
     }
 
+    /// Creates a daemon that gives every client this reply, also after one has left too early.
+    #[allow(dead_code, reason = "only the tests of completions need it")]
+    pub(crate) fn always(reply: Reply) -> Self {
+        let directory = tempfile::tempdir().expect("a directory");
+        let listener = UnixListener::bind(directory.path().join("sock")).expect("a socket");
+        let calls = std::thread::spawn(move || {
+            loop {
+                let _ = try_to_serve(&listener, std::slice::from_ref(&reply));
+            }
+        });
+        Self { directory, calls }
+    }
+
     pub(crate) fn socket(&self) -> PathBuf {
         self.directory.path().join("sock")
     }
@@ -36,6 +49,10 @@ impl Daemon {
 }
 
 pub(crate) fn serve(listener: &UnixListener, replies: &[Reply]) -> Call {
+    try_to_serve(listener, replies).expect("the client stays until it has its replies")
+}
+
+fn try_to_serve(listener: &UnixListener, replies: &[Reply]) -> io::Result<Call> {
     let (mut stream, _) = listener.accept().expect("a client");
     let mut decoder = Decoder::new(MAX_MESSAGE);
     let message = loop {
@@ -43,14 +60,15 @@ pub(crate) fn serve(listener: &UnixListener, replies: &[Reply]) -> Call {
             break message;
         }
         let mut chunk = [0_u8; 1024];
-        let count = stream.read(&mut chunk).expect("a call");
-        assert_ne!(count, 0, "the client left without a call");
-        decoder.push(&chunk[..count]);
+        match stream.read(&mut chunk)? {
+            0 => return Err(io::ErrorKind::UnexpectedEof.into()),
+            count => decoder.push(&chunk[..count]),
+        }
     };
     for reply in replies {
-        stream.write_all(&encode(reply, MAX_REPLY).expect("short")).expect("taken");
+        stream.write_all(&encode(reply, MAX_REPLY).expect("short"))?;
     }
-    decode(&message).expect("a call")
+    Ok(decode(&message).expect("a call"))
 }
 
 pub(crate) fn bossctl(socket: &Path, args: &[&str]) -> Output {

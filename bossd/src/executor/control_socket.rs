@@ -84,6 +84,7 @@ fn listener_of(path: &Path) -> Option<i32> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::testing::until_closed;
 
     #[test]
     fn a_socket_belongs_to_the_process_that_listens_and_a_left_one_to_none() {
@@ -93,8 +94,8 @@ mod tests {
         let listener = UnixListener::bind(&path).expect("ours");
         assert_eq!(listener_of(&path), Some(std::process::id().cast_signed()));
         drop(listener);
-        assert!(path.exists());
-        assert_eq!(listener_of(&path), None, "it was left");
+        until_closed(|| listener_of(&path).is_none());
+        assert!(path.exists(), "it was left");
     }
 
     #[test]
@@ -112,6 +113,7 @@ mod tests {
         // A process that seems to listen in this node's own run directory does not count.
         assert_eq!(path_of(&bind_one_of(&own, &own).expect("it starts")), Some(own.clone()));
         drop(other);
+        until_closed(|| listener_of(&shared).is_none());
         assert_eq!(path_of(&bind_one_of(&shared, &own).expect("it starts")), Some(shared));
     }
 }

@@ -205,6 +205,8 @@ mod tests {
         notifier.say(&[NotifyState::Stopping]).expect("it is there");
         assert_eq!(read_all(&manager), ["STOPPING=1\n"]);
         drop(manager);
+        let probe = UnixDatagram::unbound().expect("a socket");
+        crate::testing::until_closed(|| probe.connect_addr(&address).is_err());
         notifier.say(&[NotifyState::Ready]).expect_err("the manager is gone");
         assert!(notifier.waiting.is_empty());
     }

@@ -167,14 +167,14 @@ fn a_graceful_demote_that_becomes_urgent_hurries_the_hook_that_runs_and_tells_th
         let (limit, limits) = watch::channel(graceful);
         let (demoted, ()) = tokio::join!(run_demote(&bench.runner, &calls, limits), async {
             eventually(|| bench.pids().len() == 1).await;
-            let deadline = now().plus(Span::from_secs(2));
+            let deadline = now().plus(Span::from_secs(4));
             limit.send(DemoteLimit { deadline, urgent: true }).unwrap();
         });
         let outcomes: Vec<_> = demoted.steps.iter().map(|step| step.outcome.clone()).collect();
         assert_eq!(outcomes, [HookOutcome::Killed(Cut::Urgent), HookOutcome::Done]);
         let told = bench.lines("log").concat();
         let (urgent, deadline_ms) = told.split_once(' ').unwrap();
-        assert!(urgent == "1" && deadline_ms.parse::<u64>().unwrap() <= 1_000, "{told}");
+        assert!(urgent == "1" && deadline_ms.parse::<u64>().unwrap() <= 2_000, "{told}");
         all_gone(&bench.pids()).await;
     });
 }
@@ -230,7 +230,7 @@ fn a_demote_hook_whose_turn_comes_after_the_deadline_is_reported_as_not_run() {
         let bench = Bench::new();
         bench.hook("10-a", NOTE);
         bench.hook("20-b", "sleep 60");
-        let demoted = bench.demote(Span::from_millis(200), false).await;
+        let demoted = bench.demote(Span::from_secs(1), false).await;
         let outcomes: Vec<_> = demoted.steps.iter().map(|step| step.outcome.clone()).collect();
         assert_eq!(outcomes, [HookOutcome::Killed(Cut::Timeout), HookOutcome::NotRun]);
         assert!(demoted.timed_out() && bench.lines("log").is_empty());

@@ -127,7 +127,8 @@ async fn a_body_can_come_in_chunks() {
     let server = Server::start(None);
     let text = "HTTP/1.1 200 OK\r\netag: \"a\"\r\ntransfer-encoding: chunked\r\n\r\n\
                 3\r\nabc\r\n2;x=y\r\nde\r\n0\r\n\r\n";
-    server.state().faults.push_back(Fault::Says(text.to_owned()));
+    // A request whose answer is late is sent again.
+    server.state().faults.extend(vec![Fault::Says(text.to_owned()); 2]);
     let object = server.client().read().await.unwrap().unwrap();
     assert_eq!(object.bytes, b"abcde");
 }
@@ -162,7 +163,8 @@ async fn a_redirect_is_refused_and_no_secret_is_shown() {
         "403 Forbidden".to_owned(),
     ] {
         let text = format!("HTTP/1.1 {head}\r\ncontent-length: 0\r\n\r\n");
-        server.state().faults.push_back(Fault::Says(text));
+        // A request whose answer is late is sent again.
+        server.state().faults = vec![Fault::Says(text); 2].into();
         let Err(Failure::Refused(why)) = server.client().read().await else { panic!("{head}") };
         assert!(!why.contains("hunter") && !why.contains("AKID"), "{why}");
     }

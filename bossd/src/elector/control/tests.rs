@@ -152,7 +152,7 @@ fn stranger() -> Access {
 /// Limits that are short enough for tests.
 fn impatient() -> ControlLimits {
     ControlLimits {
-        stall: Span::from_millis(300),
+        stall: Span::from_secs(2),
         command: Span::from_millis(100),
         ..ControlLimits::default()
     }

@@ -4,7 +4,7 @@ mod rest;
 mod says;
 
 use std::collections::BTreeMap;
-use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
+use std::net::{Ipv4Addr, SocketAddr};
 use std::os::unix::net::UnixStream;
 
 use control::model::{Alarm, Presence};
@@ -30,6 +30,7 @@ use crate::ipc::RoleOrder;
 use crate::ipc::marker::MarkerFile;
 use crate::ipc::store::StoreFiles;
 use crate::state::directory::{Expect, Owner, StateDir};
+use crate::testing::free_address;
 use crate::tls::authority::Authority;
 use crate::tls::authority_id;
 use crate::tls::replacing::{Offer, Stage};
@@ -40,12 +41,7 @@ const CLUSTER: ClusterId = ClusterId(7);
 /// state directory. Alpha has the claim. The incarnations of alpha, beta and gamma are 1, 2 and 3.
 fn restarted_beta() -> (Driver, mpsc::Receiver<ToExecutor>, TempDir) {
     // Nothing answers there.
-    restarted_beta_beside(unused_address(), &Authority::new())
-}
-
-fn unused_address() -> SocketAddr {
-    let unused = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).and_then(|socket| socket.local_addr());
-    unused.expect("the loopback is up")
+    restarted_beta_beside(free_address(), &Authority::new())
 }
 
 /// Returns the settings of a node without a list of members.
@@ -308,7 +304,7 @@ async fn a_server_that_was_started_without_a_store_says_how_it_can_use_a_new_one
 
 #[tokio::test]
 async fn a_cluster_is_not_founded_anew_beside_a_member_that_refuses_this_node() {
-    let (address, authority) = (unused_address(), Authority::new());
+    let (address, authority) = (free_address(), Authority::new());
     let (sender, _events) = mpsc::channel(64);
     // Beta is not in the list of alpha.
     let _alpha = Peers::start(peer_settings("alpha", address, &authority), sender).expect("free");

@@ -11,9 +11,7 @@ use std::net::{SocketAddr, UdpSocket};
 
 use election::{Moment, Span};
 
-use self::bench::{
-    Cluster, Node, Process, Raw, free_address, hello_of, incarnation, until, within,
-};
+use self::bench::{Cluster, Node, Process, Raw, hello_of, incarnation, until, within};
 use super::frame::{self, Frame, FrameError, MAX_DATAGRAM, MAX_FRAME};
 use super::hello::{self, Hello, MEMBERS, MESSAGES, RENEWAL, REPORTS, WELCOME};
 use super::setback::Setback;
@@ -21,6 +19,7 @@ use super::state::Direction;
 use super::wire::kind;
 use super::{PeerEvent, PeerSettings, QUEUE_FRAMES, Reach};
 use crate::clock::{now, pause};
+use crate::testing::free_address;
 use crate::tls::authority::{Authority, HOUR};
 use crate::tls::{ClusterKind, TlsMaterial, cluster_id, cluster_ids};
 

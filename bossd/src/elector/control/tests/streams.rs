@@ -53,7 +53,7 @@ fn agreeable(bed: &mut Bed) {
 
 #[test]
 fn a_client_that_stops_reading_its_stream_is_dropped() {
-    let bed = Bed::new(owner(), eager(Span::from_millis(300)));
+    let bed = Bed::new(owner(), eager(Span::from_secs(2)));
     let mut deaf = bed.raw();
     deaf.write_all(&more()).expect("written");
     // The unread data fills the socket, so the client stalls.

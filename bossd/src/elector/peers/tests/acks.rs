@@ -5,9 +5,10 @@ use election::Span;
 use super::super::frame::Frame;
 use super::super::hello::{self, Hello, LATE_ACKS, WELCOME};
 use super::super::wire::kind;
-use super::bench::{Cluster, Node, Raw, free_address, hello_of, until, within};
+use super::bench::{Cluster, Node, Raw, hello_of, until, within};
 use super::frame;
 use crate::clock::pause;
+use crate::testing::free_address;
 
 /// Returns alpha, and a connection to it from beta with these features.
 async fn connected(features: u64) -> (Node, Raw) {

@@ -1,6 +1,6 @@
-//! The test bench of the peer layer: authorities, free ports, and nodes in this process.
+//! The test bench of the peer layer: authorities, and nodes in this process.
 
-use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use election::Span;
@@ -12,14 +12,9 @@ use super::super::hello::{self, HELLO, Hello, WELCOME};
 use super::super::tls::Tls;
 use super::super::{PeerAddress, PeerEvent, PeerSettings, Peers, transport};
 use crate::clock;
+use crate::testing::free_address;
 use crate::tls::authority::Authority;
 use crate::tls::{ClusterKind, TlsMaterial, cluster_id, provider};
-
-/// Returns an unused port of 127.0.0.1.
-pub(in super::super) fn free_address() -> SocketAddr {
-    let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).expect("loopback");
-    socket.local_addr().expect("bound")
-}
 
 /// A cluster called web, with names, addresses and one authority.
 pub(in super::super) struct Cluster {
