@@ -225,8 +225,14 @@ async fn attend(
         is_read.set(true);
         std::future::pending::<Infallible>().await
     });
-    let cut = tokio::select! {
-        status = child.wait() => {
+    let ended = tokio::select! {
+        status = child.wait() => Ok(status),
+        // It may have ended while this process stood still.
+        cut = cut => child.try_wait().transpose().ok_or(cut),
+        never = reading.as_mut() => match never {},
+    };
+    let cut = match ended {
+        Ok(status) => {
             // What it has written is in the pipes. Other processes may keep them open.
             let all_read = std::future::poll_fn(|cx| match reading.as_mut().poll(cx) {
                 Poll::Pending if !is_read.get() => Poll::Pending,
@@ -242,8 +248,7 @@ async fn attend(
             }
             return judge(status, said, most_output);
         }
-        cut = cut => cut,
-        never = reading.as_mut() => match never {},
+        Err(cut) => cut,
     };
     let signal = |signal: Signal| group.map(|group| killpg(group, signal));
     let _ = signal(Signal::SIGTERM);
@@ -289,16 +294,32 @@ async fn end_left(
     spared: &Spared,
     survivor: Option<(u32, SparedGuard)>,
 ) -> Vec<i32> {
-    HELD.with_borrow_mut(|held| held.retain(|(process, _)| process.lives()));
+    for list in [&HELD, &UNKNOWN] {
+        list.with_borrow_mut(|list| list.retain(|(process, _)| process.lives()));
+    }
     let (mark, value) = &program.mark;
     let found = end_orphans(mark, value, async || orphans(spared)).await;
     let spare = |pid: i32| hold(pid, spared.spare(pid.cast_unsigned()));
     let mut left: Vec<i32> = found.marked.into_iter().filter_map(spare).collect();
     left.extend(survivor.and_then(|(pid, guard)| hold(pid.cast_signed(), guard)));
     for pid in found.unknown {
-        spare(pid);
+        put_aside(pid, spared);
     }
     left
+}
+
+/// Spares an orphan whose environment the kernel does not show. It may belong to any program.
+pub(super) fn put_aside(pid: i32, spared: &Spared) {
+    let guard = spared.spare(pid.cast_unsigned());
+    UNKNOWN.with_borrow_mut(|unknown| unknown.extend(Watched::of(pid).map(|it| (it, guard))));
+}
+
+/// Returns the living orphans that were put aside.
+pub(super) fn unknown_orphans() -> Vec<i32> {
+    UNKNOWN.with_borrow_mut(|unknown| {
+        unknown.retain(|(process, _)| process.lives());
+        unknown.iter().map(|(process, _)| process.pid()).collect()
+    })
 }
 
 /// Spares a process that the kernel holds, until it ends. Returns `None` if it has ended.
@@ -316,6 +337,8 @@ thread_local! {
     /// Processes that have survived SIGKILL. The search for the orphans of other programs must not wait
     /// for them.
     static HELD: RefCell<Vec<(Watched, SparedGuard)>> = const { RefCell::new(Vec::new()) };
+    /// The same for orphans of an unknown program. They have got no signal.
+    static UNKNOWN: RefCell<Vec<(Watched, SparedGuard)>> = const { RefCell::new(Vec::new()) };
 }
 
 /// Keeps the last lines of a program's output, and passes each line to the follower.

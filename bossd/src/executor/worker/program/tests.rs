@@ -64,3 +64,19 @@ async fn a_program_is_not_started_again_while_its_disk_does_not_answer() {
     drop(hangs);
     assert_eq!(super::run(&program, &spared, std::future::pending()).await.outcome, Ok(()));
 }
+
+#[tokio::test]
+async fn a_program_that_has_ended_while_the_worker_stood_still_is_not_reported_as_late() {
+    let mut child = Command::new("cat").stdin(Stdio::piped()).spawn().expect("cat");
+    let (input, pid) = (child.stdin.take(), child.id().expect("it runs").cast_signed());
+    let cut = pin!(async {
+        tokio::task::yield_now().await;
+        drop(input);
+        // Nothing else runs on this thread meanwhile.
+        while Watched::of(pid).is_some() {
+            std::thread::yield_now();
+        }
+        Interruption::Timeout(Span::from_secs(1))
+    });
+    assert_eq!(attend(&mut child, cut, &RefCell::default(), 4096, None).await, Ok(()));
+}

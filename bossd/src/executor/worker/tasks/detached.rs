@@ -8,22 +8,40 @@ use crate::config::Config;
 use crate::executor::environs::Environs;
 use crate::executor::runner::tree::orphans::{ProgramTree, TasksOf, orphans};
 use crate::executor::runner::tree::{Spared, reap_adopted};
+use crate::executor::worker::program::unknown_orphans;
 
 /// Kills all orphans of this process that no other program has started. Call this when these tasks have
 /// ended. Returns the processes that have survived SIGKILL.
 pub(super) async fn end(whose: TasksOf, config: &Config, spared: &Spared) -> Vec<i32> {
     reap_adopted(spared);
-    let mut found = orphans(spared);
+    // The search may hang at the unknown ones again, so the others do not wait for it.
+    let [usual, unknown] =
+        [orphans(spared), unknown_orphans()].map(|found| end_among(found, whose, config, spared));
+    let (usual, unknown) = tokio::join!(usual, unknown);
+    [usual, unknown].concat()
+}
+
+/// Kills these orphans, except those that are known to belong to a check or another task.
+async fn end_among(
+    mut found: Vec<i32>,
+    whose: TasksOf,
+    config: &Config,
+    spared: &Spared,
+) -> Vec<i32> {
     let checks = config.checks.iter().map(|check| (OF_CHECKS, &check.name));
     let others = config.tasks.iter().filter(|task| !whose.include(&task.when));
+    let mut unread = Vec::new();
     for (mark, name) in checks.chain(others.map(|task| (MARK, &task.name))) {
         if found.is_empty() {
             break;
         }
         let mut environs = Environs::new(Path::new("/proc"), mark, Path::new(name));
         let known = environs.search(found.clone()).await.having;
-        found.retain(|pid| !known.contains(pid));
+        // Each search would wait for them again.
+        unread.extend(environs.held());
+        found.retain(|pid| !known.contains(pid) && !unread.contains(pid));
     }
+    found.append(&mut unread);
     if found.is_empty() { found } else { ProgramTree::of_orphans(&found).kill(spared).await }
 }
 

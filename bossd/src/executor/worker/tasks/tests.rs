@@ -9,6 +9,7 @@ use super::*;
 use crate::clock;
 use crate::config::{self, Source, Sources};
 use crate::executor::bench::{eventually, run};
+use crate::executor::worker::program::put_aside;
 
 /// The tasks of one worker.
 struct Bed {
@@ -233,6 +234,29 @@ fn a_demote_ends_a_task_that_a_reload_has_given_to_the_boss() {
         assert!(bed.left().await.is_empty());
         let stat = fs::read_to_string(format!("/proc/{}/stat", bed.lines()[0]));
         assert!(stat.is_err(), "{stat:?}");
+    });
+}
+
+#[test]
+fn a_demote_ends_an_orphan_that_could_not_be_read_before_unless_it_belongs_to_another_task() {
+    run(async {
+        let mut bed = Bed::new(&task("other", "when = \"follower\"\nonce = true", "true"));
+        let orphan = |task: &str| {
+            let mut sleep = std::process::Command::new("sleep");
+            let child = sleep.arg("60").env(environment::MARK, task).spawn().expect("sleep");
+            put_aside(child.id().cast_signed(), &Spared::default());
+            child
+        };
+        let (mut of_boss, mut other) = (orphan("sync"), orphan("other"));
+        let name = format!("/proc/{}/environ", other.id());
+        eventually(|| fs::read_to_string(&name).is_ok_and(|all| all.contains("=other\0"))).await;
+        bed.end_tasks_of_boss(true);
+        let left = bed.left().await;
+        let has_ended = of_boss.try_wait().expect("our child").is_some();
+        assert!(has_ended || left == [of_boss.id().cast_signed()], "it acts beside the next boss");
+        assert_eq!(of_boss.wait().expect("our child").code(), None, "it was killed");
+        assert!(other.try_wait().expect("our child").is_none());
+        other.kill().and_then(|()| other.wait()).expect("our child");
     });
 }
 
