@@ -86,14 +86,19 @@ pub async fn kill(
     let ours = |process: &Process| process.parent == std::process::id().cast_signed();
     let known: BTreeSet<_> = Process::read(root).into_iter().filter(ours).collect();
     // Returns the processes of the hook, and the others: a service of an earlier call may be in the
-    // same group. Both come from one reading, because the group changes while the hook is killed.
-    let in_group = |tree: &ProcessTree| -> (Vec<_>, Vec<_>) {
+    // same group, and the next call if this is late. Both come from one reading, because the group
+    // changes while the hook is killed.
+    let in_group = |tree: &ProcessTree| -> (Vec<Process>, Vec<Process>) {
         let members = group.map(Group::members).unwrap_or_default().into_iter();
-        let members = members.filter_map(Process::read).filter(|process| process.lives);
-        let earlier = LazyCell::new(|| bystanders.with_descendants(tree));
-        members.partition(|process| {
-            process.pid == root || !(earlier.contains(process) || spared.contains(tree, process))
-        })
+        let members: Vec<_> = members.filter_map(Process::read).filter(|it| it.lives).collect();
+        let others = LazyCell::new(|| {
+            let is_spared =
+                |process: &Process| process.pid != root && spared.contains(tree, process);
+            let mut others = members.iter().copied().filter(is_spared).collect();
+            tree.add_descendants(&mut others);
+            &others | &bystanders.with_descendants(tree)
+        });
+        members.iter().partition(|process| process.pid == root || !others.contains(process))
     };
     let at_once = async {
         if let Some(group) = group
@@ -368,7 +373,9 @@ const BETWEEN_WALKS: Span = Span::from_millis(1);
 
 #[cfg(test)]
 mod tests {
+    use std::io::{BufRead, BufReader, Write};
     use std::path::PathBuf;
+    use std::process::Stdio;
 
     use nix::sys::stat::Mode;
     use nix::unistd::mkfifo;
@@ -414,6 +421,26 @@ mod tests {
         service.kill().and_then(|()| service.wait()).unwrap();
     }
 
+    #[tokio::test]
+    async fn a_late_kill_spares_what_the_next_hook_has_started_in_the_same_group() {
+        let mut next = std::process::Command::new("sh");
+        next.args(["-c", "sh -c 'echo $$; read -r _'; exit $?"]);
+        let mut next = next.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+        let mut child = String::new();
+        BufReader::new(next.stdout.take().unwrap()).read_line(&mut child).unwrap();
+        let home = tempfile::tempdir().unwrap();
+        std::fs::write(home.path().join("cgroup.procs"), format!("{}\n{child}", next.id()))
+            .unwrap();
+        let spared = Spared::default();
+        let _next = spared.spare(next.id());
+        let mut hook = std::process::Command::new("sleep").arg("60").spawn().unwrap();
+        kill(hook.id(), Some(&Group::at(home.path())), &Bystanders::default(), &spared).await;
+        hook.wait().unwrap();
+        // An error means that nothing reads any more.
+        let _ = next.stdin.take().unwrap().write_all(b"\n");
+        assert_eq!(next.wait().unwrap().code(), Some(0), "its child was killed");
+    }
+
     /// Gives each reader of `path` the next text, on a thread that is left behind.
     fn serve(path: PathBuf, texts: impl Iterator<Item = String> + Send + 'static) {
         let renew = |path: &PathBuf| {
@@ -426,7 +453,7 @@ mod tests {
             for text in texts {
                 let mut pipe = std::fs::OpenOptions::new().write(true).open(&path)?;
                 renew(&path)?;
-                io::Write::write_all(&mut pipe, text.as_bytes())?;
+                pipe.write_all(text.as_bytes())?;
             }
             io::Result::Ok(())
         });
