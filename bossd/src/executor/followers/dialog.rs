@@ -1,7 +1,6 @@
 //! Talks to systemd without waiting for it: threads give the orders, ask the questions and wait for
 //! the answers. For an urgent demote, which may have less time than a busy systemd needs.
 
-use std::collections::BTreeSet;
 use std::sync::mpsc::{self, Receiver, TryRecvError};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -21,8 +20,10 @@ pub(super) struct Dialog {
     failed_orders: Vec<(Vec<String>, How)>,
     /// The units of the last order that comes before all starts.
     first: Vec<String>,
-    /// The units of the orders that have succeeded.
-    taken: BTreeSet<String>,
+    /// An order has succeeded.
+    has_taken: bool,
+    /// The units of the last order.
+    last: Vec<String>,
     /// An order was given again after it had failed.
     has_repeated: bool,
     /// When the last order was given.
@@ -55,13 +56,14 @@ pub(super) struct Answer {
     /// The units, including those that systemd has added.
     pub(super) followers: Followers,
     pub(super) properties: UnitProperties,
-    /// The units whose orders had succeeded before the question.
-    taken: BTreeSet<String>,
+    /// The units of the last order, if all orders had succeeded before the question.
+    taken: Vec<String>,
 }
 
 impl Answer {
-    /// Returns whether a unit may still start. An order to stop it cancels a start that is queued.
-    pub(super) fn may_start(&self, unit: &str) -> bool {
+    /// Returns whether a unit may still start. An order to stop it cancels a start that is queued. Only
+    /// the last order counts: until then, a timer or a socket could queue another start.
+    pub(super) fn may_start(&self, unit: &String) -> bool {
         !self.taken.contains(unit) && self.properties.get(unit).is_some_and(has_job)
     }
 }
@@ -74,7 +76,8 @@ impl Dialog {
             orders: Vec::new(),
             failed_orders: Vec::new(),
             first: Vec::new(),
-            taken: BTreeSet::new(),
+            has_taken: false,
+            last: Vec::new(),
             has_repeated: false,
             ordered: Instant::now(),
             question: None,
@@ -102,6 +105,7 @@ impl Dialog {
         let (systemd, given) = (self.systemd.clone(), units.clone());
         let result =
             on_thread(move || how(&systemd, &given.iter().map(String::as_str).collect::<Vec<_>>()));
+        self.last.clone_from(&units);
         self.orders.push(StopOrder { units, how, result });
         self.ordered = Instant::now();
     }
@@ -125,7 +129,9 @@ impl Dialog {
             return;
         }
         let (systemd, mut followers) = (self.systemd.clone(), followers.clone());
-        let (is_first, taken) = (!self.is_there, self.taken.clone());
+        let is_first = !self.is_there;
+        let are_taken = self.orders.is_empty() && self.failed_orders.is_empty();
+        let taken = if are_taken { self.last.clone() } else { Vec::new() };
         let answer = on_thread(move || {
             let properties = if is_first {
                 systemd.ask_first(&mut followers)
@@ -162,7 +168,7 @@ impl Dialog {
         for order in std::mem::take(&mut self.orders) {
             match result_of(&order.result) {
                 None => self.orders.push(order),
-                Some(Ok(())) => self.taken.extend(order.units),
+                Some(Ok(())) => self.has_taken = true,
                 Some(Err(why)) => {
                     self.failed(why);
                     self.failed_orders.push((order.units, order.how));
@@ -202,7 +208,7 @@ impl Dialog {
         self.are_given()
             && self.failed_orders.is_empty()
             && !may_fail_again
-            && !(self.taken.is_empty() && self.orders.is_empty())
+            && (self.has_taken || !self.orders.is_empty())
     }
 
     /// Returns whether the last order was answered, or has waited long enough for that.

@@ -46,6 +46,19 @@ fn a_unit_whose_start_is_queued_has_not_ended() {
 }
 
 #[test]
+fn a_start_that_a_timer_queues_after_the_first_order_is_cancelled_too() {
+    let bench = Bench::new("Wants=a.timer a.service");
+    bench.write("a.timer", "active");
+    // The timer is not recorded. It fires right before its own order arrives.
+    let fires = r#"echo Job=42 >"$at/a.service.more"; echo inactive >"$at/a.timer""#;
+    let cancels = r#"rm -f "$at/a.service.more""#;
+    bench.write("stop", &format!("case \"$*\" in *a.timer*) {fires};; *) {cancels};; esac"));
+    bench.write("busy", "until [ -s \"$at/log\" ]; do sleep 0.01; done");
+    assert_eq!(bench.stop(&["a.service"], true, SECONDS), Ok(()));
+    assert!(bench.lines("a.service.more").is_empty(), "it would start after the demote");
+}
+
+#[test]
 fn a_unit_that_starts_before_its_order_arrives_has_not_ended() {
     let bench = Bench::new("Wants=srv.mount");
     bench.write("srv.mount.more", "Job=42");
