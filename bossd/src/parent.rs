@@ -76,11 +76,13 @@ pub fn state(stat: &str) -> Option<&str> {
     text(stat, 3)
 }
 
-/// The size of the environment of a process, from its /proc/PID/stat. Returns `None` while the kernel
-/// loads a program into it, which sets the start of the code last.
-pub fn size_of_environment(stat: &str) -> Option<u64> {
-    number(stat, 26).filter(|start_of_code| *start_of_code != 0)?;
-    number(stat, 51)?.checked_sub(number(stat, 50)?)
+/// Returns whether all of the environment of a process was read, by its /proc/PID/stat from afterwards.
+/// The kernel shows none of it, or only its beginning, if the process replaces its program meanwhile.
+pub fn is_whole(environment: &[u8], stat: &str) -> bool {
+    // The kernel sets the start of the code last.
+    let is_loaded = number(stat, 26).is_some_and(|start_of_code| start_of_code != 0);
+    let size = || number(stat, 51)?.checked_sub(number(stat, 50)?);
+    is_loaded && size() == Some(environment.len() as u64)
 }
 
 fn number(stat: &str, field: usize) -> Option<u64> {

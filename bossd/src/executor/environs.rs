@@ -13,13 +13,14 @@ use nix::unistd::{Pid, gettid};
 use tokio::sync::mpsc;
 
 use crate::clock;
-use crate::parent::state;
+use crate::parent::{is_whole, state};
 
 /// If the search sleeps at one process for this time, that process is skipped. Normally some thousand
 /// are read in it.
 const PATIENCE: Span = Span::from_millis(50);
 /// A search that only waits for a processor gets that time so often, for all processes together.
 const MOST_DELAYS: u64 = 20;
+const DELAYS_IN_A_HURRY: u64 = 2;
 /// After this many skipped processes the search ends, because a demote cannot wait for more.
 const MOST_HELD: usize = 3;
 
@@ -29,8 +30,8 @@ pub(super) struct Environs {
     question: Arc<EnvironQuestion>,
     held: Vec<i32>,
     gave_up: bool,
-    /// How often the search stayed at a process for `PATIENCE`.
-    delays: u64,
+    /// How often the search may still stay at a process for `PATIENCE`, if it does not sleep.
+    delays_left: u64,
 }
 
 #[derive(Debug)]
@@ -46,7 +47,7 @@ struct EnvironQuestion {
 pub(super) struct ProcessesFound {
     /// The processes that have the variable.
     pub having: Vec<i32>,
-    /// A process is just being started, and has no environment yet.
+    /// A process is just being started or replaces its program, so its environment is not known.
     pub loading: bool,
 }
 
@@ -73,8 +74,13 @@ impl Environs {
             question: Arc::new(EnvironQuestion { proc: proc.to_owned(), wanted, is_start }),
             held: Vec::new(),
             gave_up: false,
-            delays: 0,
+            delays_left: MOST_DELAYS,
         }
+    }
+
+    /// Makes this a search that demote hooks wait for. It hardly waits for a processor.
+    pub(super) fn in_a_hurry(self) -> Self {
+        Self { delays_left: DELAYS_IN_A_HURRY, ..self }
     }
 
     /// Searches these processes, except those that were skipped before. A process that has ended or
@@ -139,10 +145,10 @@ impl Environs {
                     let now = at.load(Ordering::Relaxed);
                     let sleeps = reader.get().is_some_and(|thread| !is_runnable(*thread));
                     if before.replace(now) == Some(now) {
-                        self.delays += 1;
-                        if slept && sleeps || self.delays > MOST_DELAYS {
+                        if slept && sleeps || self.delays_left == 0 {
                             return Some(now);
                         }
+                        self.delays_left -= 1;
                     }
                     slept = sleeps;
                 }
@@ -162,17 +168,22 @@ fn is_runnable(thread: Pid) -> bool {
 impl EnvironQuestion {
     fn ask_about(&self, pid: i32) -> Option<EnvironAnswer> {
         let about = |what: &str| fs::read(self.path(pid, what)).unwrap_or_default();
-        let environment = about("environ");
+        let environment = fs::read(self.path(pid, "environ"));
+        let is_read = environment.is_ok();
+        let environment = environment.unwrap_or_default();
         let is_wanted = |variable: &[u8]| {
             if self.is_start { variable.starts_with(&self.wanted) } else { variable == self.wanted }
         };
         if environment.split(|byte| *byte == 0).any(is_wanted) {
             return Some(EnvironAnswer::Has(pid));
         }
+        let is_new = environment.is_empty() && about("cmdline").is_empty();
+        let is_cut = || {
+            let stat = about("stat");
+            is_read && !stat.is_empty() && !is_whole(&environment, &String::from_utf8_lossy(&stat))
+        };
         // Processes that have ended and kernel threads have no program either.
-        let loading = environment.is_empty()
-            && about("cmdline").is_empty()
-            && fs::read_link(self.path(pid, "exe")).is_ok();
+        let loading = (is_new || is_cut()) && fs::read_link(self.path(pid, "exe")).is_ok();
         loading.then_some(EnvironAnswer::Loading)
     }
 
@@ -236,6 +247,20 @@ mod tests {
             environs.search(vec![1, 2]).await,
             ProcessesFound { having: vec![], loading: true }
         );
+    }
+
+    #[tokio::test]
+    async fn a_process_that_replaces_its_program_during_the_search_is_still_loading() {
+        // Only the beginning of the old environment was read, and the new program is there already.
+        let proc = with(&[(1, "PATH=/bin ")]);
+        fs::write(proc.path().join("1/cmdline"), "sleep").expect("written");
+        std::os::unix::fs::symlink("/bin/sh", proc.path().join("1/exe")).expect("a link");
+        for (code, end, loading) in [(4096, 129, true), (0, 110, true), (4096, 110, false)] {
+            let stat = format!("1 (sh) S {}{code} {}100 {end} 0", "0 ".repeat(22), "0 ".repeat(23));
+            fs::write(proc.path().join("1/stat"), stat).expect("written");
+            let mut environs = Environs::new(proc.path(), "BOSS_RUN", Path::new(RUN));
+            assert_eq!(environs.search(vec![1]).await.loading, loading, "{code} {end}");
+        }
     }
 
     #[tokio::test]

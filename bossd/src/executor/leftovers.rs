@@ -47,7 +47,7 @@ pub(super) enum LeftoverScope {
 /// no hook yet. Returns the processes that have survived SIGKILL, and those of this unit that may
 /// belong to a hook but could not be read.
 pub(super) async fn end(run_directory: &Path, scope: LeftoverScope) -> Vec<i32> {
-    let mut environs = Environs::new(Path::new(PROC), RUN_DIRECTORY, run_directory);
+    let mut environs = Environs::new(Path::new(PROC), RUN_DIRECTORY, run_directory).in_a_hurry();
     let mut left = end_found(run_directory, scope, &mut environs).await;
     let (ours, others): (Vec<i32>, Vec<i32>) =
         environs.held().iter().partition(|pid| cgroup::is_where_we_are(**pid));

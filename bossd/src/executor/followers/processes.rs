@@ -4,6 +4,7 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
+use std::time::Duration;
 
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, getsid};
@@ -11,7 +12,7 @@ use nix::unistd::{Pid, getsid};
 use super::units::Followers;
 use crate::executor::runner::cgroup::ManagerGroups;
 use crate::executor::runner::tree::Watched;
-use crate::parent::{size_of_environment, state};
+use crate::parent::{is_whole, state};
 
 /// Finds the processes of units.
 #[derive(Debug, Clone)]
@@ -60,12 +61,16 @@ impl Processes {
     /// systemd would report the service as ended and never run that command again.
     pub(crate) fn only_stop(&self, followers: &Followers) -> BTreeSet<String> {
         let mut services: BTreeSet<_> = followers.lasting().cloned().collect();
-        if services.is_empty() {
-            return services;
-        }
-        for process in self.of(followers) {
-            if services.contains(&process.unit) && process.does_the_job() {
-                services.remove(&process.unit);
+        // A daemon that just replaces its program looks like a stop command for a moment.
+        for pause in BEFORE_SEARCHES {
+            if services.is_empty() {
+                break;
+            }
+            std::thread::sleep(pause);
+            for process in self.of(followers) {
+                if services.contains(&process.unit) && process.does_the_job() {
+                    services.remove(&process.unit);
+                }
             }
         }
         services
@@ -115,15 +120,14 @@ impl fmt::Display for UnitProcess {
 }
 
 /// Returns whether the environment of a process has the mark of a stop command, or was not read whole.
-/// The kernel shows none of it, or only its beginning, if the process replaces its program meanwhile.
 fn may_be_marked(pid: i32) -> bool {
     let Ok(environment) = std::fs::read(format!("/proc/{pid}/environ")) else { return false };
     let stat = std::fs::read(format!("/proc/{pid}/stat")).unwrap_or_default();
     let stat = String::from_utf8_lossy(&stat);
     let has_ended = matches!(state(&stat), None | Some("Z" | "X"));
-    let is_whole = size_of_environment(&stat) == Some(environment.len() as u64);
     let is_mark = |variable: &[u8]| variable.starts_with(b"SERVICE_RESULT=");
-    environment.split(|byte| *byte == 0).any(is_mark) || !(is_whole || has_ended)
+    environment.split(|byte| *byte == 0).any(is_mark)
+        || !(has_ended || is_whole(&environment, &stat))
 }
 
 /// Describes the first few processes.
@@ -137,6 +141,9 @@ pub(crate) fn describe(running: &[UnitProcess]) -> String {
 
 /// How many processes a message lists.
 const MOST_TOLD: usize = 5;
+/// The kernel loads a program in less than a millisecond.
+const BEFORE_SEARCHES: [Duration; 3] =
+    [Duration::ZERO, Duration::from_millis(1), Duration::from_millis(2)];
 
 /// Processes in control groups that a test chooses.
 #[cfg(test)]
@@ -215,12 +222,35 @@ pub(super) mod tests {
     fn a_stop_command_that_replaces_its_program_never_does_the_job() {
         let again = "exec sh -c \"$0\" \"$0\"";
         let mut command = Command::new("sh");
-        command.args(["-c", again, again]).env("SERVICE_RESULT", "success");
-        let mut child = command.spawn().expect("a shell");
+        command.args(["-c", &format!("echo; {again}"), again]).env("SERVICE_RESULT", "success");
+        let mut child = command.stdout(Stdio::piped()).spawn().expect("a shell");
+        child.stdout.take().expect("piped").read_exact(&mut [0]).expect("it runs");
         let process = UnitProcess { unit: "a.service".to_owned(), pid: child.id().cast_signed() };
         let wrong = (0..20_000).filter(|_| process.does_the_job()).count();
         child.kill().and_then(|()| child.wait()).expect("our child");
         assert_eq!(wrong, 0);
+    }
+
+    #[test]
+    fn a_daemon_that_one_search_misses_still_counts() {
+        let home = tempfile::tempdir().expect("a directory");
+        let followers = ["a.service", "a.service.lasts"].map(str::to_owned);
+        let mut daemon = process_of(home.path(), "a.service");
+        let process = UnitProcess { unit: "a.service".to_owned(), pid: daemon.id().cast_signed() };
+        while !process.does_the_job() {
+            std::thread::yield_now();
+        }
+        // The first reading of its control group gives nothing.
+        let (file, later) =
+            (home.path().join(format!("{}/cgroup", daemon.id())), home.path().join("later"));
+        fs::rename(&file, &later).expect("ours");
+        nix::unistd::mkfifo(&file, nix::sys::stat::Mode::S_IRWXU).expect("writable");
+        std::thread::spawn(move || {
+            fs::File::create(&file).and_then(|_open| fs::rename(later, file))
+        });
+        let found = Processes::at(home.path()).only_stop(&Followers::of("boss.target", &followers));
+        daemon.kill().and_then(|()| daemon.wait()).expect("our child");
+        assert_eq!(found, BTreeSet::new());
     }
 
     #[test]

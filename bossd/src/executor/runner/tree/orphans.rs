@@ -9,7 +9,11 @@ use nix::sys::wait::{Id, WaitPidFlag, waitid};
 use nix::unistd::Pid;
 
 use super::work::Family;
-use super::{Process, ProcessTree, Spared, adopted, as_pid, kill_repeatedly, signal};
+use super::{
+    BETWEEN_WALKS, KILL_WITHIN, Process, ProcessTree, Spared, adopted, as_pid, kill_repeatedly,
+    pause_or_yield, signal,
+};
+use crate::clock;
 use crate::config::TaskTime;
 use crate::executor::environs::Environs;
 use crate::executor::worker::MARK;
@@ -111,8 +115,16 @@ pub async fn kill_worker(whose: TasksOf, worker: Option<u32>, spared: &Spared) -
     let mut environs = whose.search();
     let orphans = orphans(spared);
     let of_earlier = async {
-        let earlier = environs.search(orphans).await.having;
-        ProgramTree::of_orphans(&earlier).kill(spared).await
+        let (give_up, mut left) = (clock::now().plus(KILL_WITHIN), Vec::new());
+        loop {
+            let found = environs.search(orphans.clone()).await;
+            left.extend(found.having);
+            left = ProgramTree::of_orphans(&left).kill(spared).await;
+            if !found.loading || give_up.over_when_either(clock::now()) {
+                return left;
+            }
+            pause_or_yield(BETWEEN_WALKS).await;
+        }
     };
     // The search may be slow, so the kill of the worker does not wait for it.
     let (mut left, of_earlier) = tokio::join!(ProgramTree::below(worker).kill(spared), of_earlier);
