@@ -1,6 +1,7 @@
 //! Talks to systemd without waiting for it: threads give the orders, ask the questions and wait for
 //! the answers. For an urgent demote, which may have less time than a busy systemd needs.
 
+use std::collections::BTreeSet;
 use std::sync::mpsc::{self, Receiver, TryRecvError};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -22,8 +23,11 @@ pub(super) struct Dialog {
     first: Vec<String>,
     /// An order has succeeded.
     has_taken: bool,
-    /// The units of the last order.
-    last: Vec<String>,
+    /// The units of all orders.
+    named: BTreeSet<String>,
+    /// The units for which no start is queued: an order to stop them has succeeded, which cancels that.
+    /// An order with new units empties this, because a timer or socket among them may have fired since.
+    stopped: BTreeSet<String>,
     /// An order was given again after it had failed.
     has_repeated: bool,
     /// When the last order was given.
@@ -47,6 +51,8 @@ type How = fn(&Systemctl, &[&str]) -> Result<(), String>;
 struct StopOrder {
     units: Vec<String>,
     how: How,
+    /// The size of `named` when it was given.
+    named: usize,
     result: Receiver<Result<(), String>>,
 }
 
@@ -56,16 +62,8 @@ pub(super) struct Answer {
     /// The units, including those that systemd has added.
     pub(super) followers: Followers,
     pub(super) properties: UnitProperties,
-    /// The units of the last order, if all orders had succeeded before the question.
-    taken: Vec<String>,
-}
-
-impl Answer {
-    /// Returns whether a unit may still start. An order to stop it cancels a start that is queued. Only
-    /// the last order counts: until then, a timer or a socket could queue another start.
-    pub(super) fn may_start(&self, unit: &String) -> bool {
-        !self.taken.contains(unit) && self.properties.get(unit).is_some_and(has_job)
-    }
+    /// [`Dialog::stopped`] before the question.
+    stopped: BTreeSet<String>,
 }
 
 impl Dialog {
@@ -77,7 +75,8 @@ impl Dialog {
             failed_orders: Vec::new(),
             first: Vec::new(),
             has_taken: false,
-            last: Vec::new(),
+            named: BTreeSet::new(),
+            stopped: BTreeSet::new(),
             has_repeated: false,
             ordered: Instant::now(),
             question: None,
@@ -105,8 +104,11 @@ impl Dialog {
         let (systemd, given) = (self.systemd.clone(), units.clone());
         let result =
             on_thread(move || how(&systemd, &given.iter().map(String::as_str).collect::<Vec<_>>()));
-        self.last.clone_from(&units);
-        self.orders.push(StopOrder { units, how, result });
+        if units.iter().any(|unit| !self.named.contains(unit)) {
+            self.named.extend(units.iter().cloned());
+            self.stopped.clear();
+        }
+        self.orders.push(StopOrder { units, how, named: self.named.len(), result });
         self.ordered = Instant::now();
     }
 
@@ -130,15 +132,14 @@ impl Dialog {
         }
         let (systemd, mut followers) = (self.systemd.clone(), followers.clone());
         let is_first = !self.is_there;
-        let are_taken = self.orders.is_empty() && self.failed_orders.is_empty();
-        let taken = if are_taken { self.last.clone() } else { Vec::new() };
+        let stopped = self.stopped.clone();
         let answer = on_thread(move || {
             let properties = if is_first {
                 systemd.ask_first(&mut followers)
             } else {
                 systemd.ask(&mut followers, &[])
             };
-            properties.map(|properties| Answer { followers, properties, taken })
+            properties.map(|properties| Answer { followers, properties, stopped })
         });
         self.question = Some((Instant::now(), answer));
     }
@@ -168,7 +169,12 @@ impl Dialog {
         for order in std::mem::take(&mut self.orders) {
             match result_of(&order.result) {
                 None => self.orders.push(order),
-                Some(Ok(())) => self.has_taken = true,
+                Some(Ok(())) => {
+                    self.has_taken = true;
+                    if order.named == self.named.len() {
+                        self.stopped.extend(order.units);
+                    }
+                }
                 Some(Err(why)) => {
                     self.failed(why);
                     self.failed_orders.push((order.units, order.how));
@@ -185,6 +191,17 @@ impl Dialog {
 
     fn failed(&mut self, why: String) {
         self.error = self.error.take().or(Some(why));
+    }
+
+    /// Returns whether the job that this answer shows for a unit may be a start.
+    pub(super) fn may_start(&self, answer: &Answer, unit: &str) -> bool {
+        let is_stopped = answer.stopped.contains(unit) && self.stopped.contains(unit);
+        !is_stopped && answer.properties.get(unit).is_some_and(has_job)
+    }
+
+    /// Returns whether only another order can cancel a start of this unit.
+    pub(super) fn needs_order(&self, unit: &str) -> bool {
+        self.orders.is_empty() && !self.stopped.contains(unit)
     }
 
     /// Returns whether systemd is busy: it has not answered the open question in time.
@@ -268,7 +285,7 @@ mod tests {
         // Its thread has not started systemctl yet. If this process ended now, the order would be
         // lost.
         let (_thread, result) = mpsc::channel();
-        dialog.orders.push(StopOrder { units: Vec::new(), how: Systemctl::stop, result });
+        dialog.orders.push(StopOrder { units: Vec::new(), how: Systemctl::stop, named: 0, result });
         assert!(!dialog.is_settled() && !dialog.has_orders());
         dialog.orders.clear();
         assert!(dialog.is_settled());

@@ -31,6 +31,34 @@ fn the_systemd_of_debian_13_starts_nothing_after_an_urgent_demote_either() {
     }
 }
 
+/// A job that waits for another service. A stop of the target does not reach it.
+const WAITING_JOB: &str = "cd /etc/systemd/system
+printf '[Service]\\nType=oneshot\\nExecStart=sleep 86417\\n' >slow.service
+printf '[Unit]\\nWants=slow.service\\nAfter=slow.service\\n[Service]\\nExecStart=sleep 86418\\n' >late.service
+printf '[Install]\\nWantedBy=boss.target\\n' >>late.service
+systemctl enable --quiet late.service
+systemctl start --no-block late.service";
+
+#[test]
+fn an_urgent_demote_cancels_the_queued_start_of_a_unit_that_is_not_recorded() {
+    let Some((tree, packages)) = possible() else { return };
+    let mut site = Site::configured_some(&tree, &packages, 1);
+    site.machine(0).done(JOB);
+    site.alone();
+    let machine = site.machine(0);
+    machine.done("systemctl enable --quiet job.socket");
+    let promoted = call(machine, "promote", "BOSS_DEADLINE_MS=10000");
+    assert!(promoted.success, "{}", promoted.text);
+    machine.done(WAITING_JOB);
+    assert_eq!(machine.property("late.service", "ActiveState"), "inactive");
+    assert_ne!(machine.property("late.service", "Job"), "");
+    let demoted = call(machine, "demote", "BOSS_URGENT=1 BOSS_DEADLINE_MS=20000");
+    assert!(demoted.success, "{}", demoted.text);
+    assert_eq!(machine.property("late.service", "Job"), "", "it would start after the demote");
+    machine.done("systemctl stop slow.service");
+    assert_eq!(machine.property("late.service", "ActiveState"), "inactive");
+}
+
 fn starts_nothing(tree: &Tree) {
     let Some((_, packages)) = possible() else { return };
     let mut site = Site::configured_some(tree, &packages, 1);

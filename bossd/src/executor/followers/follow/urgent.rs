@@ -159,10 +159,11 @@ impl<'s> UrgentStop<'s> {
         }
         let active = self.stop.followers.still_active(&answer.properties);
         self.active = self.stop.followers.units();
-        self.active.retain(|unit| active.contains(unit) || answer.may_start(unit));
+        self.active.retain(|unit| active.contains(unit) || self.systemd.may_start(answer, unit));
         self.is_proven = self.active.is_empty();
         let is_again = Instant::now() >= self.again_at && self.systemd.is_settled();
-        let is_due = |unit: &&String| is_again || !self.ordered.contains(*unit);
+        let is_queued = |unit: &String| !active.contains(unit) && self.systemd.needs_order(unit);
+        let is_due = |unit: &&String| is_again || !self.ordered.contains(*unit) || is_queued(unit);
         let due: Vec<_> = self.active.iter().filter(is_due).cloned().collect();
         if due.is_empty() {
             return;

@@ -31,6 +31,7 @@ fn an_urgent_demote_stops_recorded_units_before_it_asks_systemd() {
     assert_eq!(bench.lines("log"), wanted);
     // Without new units there is one more call, to check the result of the order.
     fs::remove_file(bench.path().join("shown")).expect("it was asked");
+    bench.write("stop", "");
     assert_eq!(bench.stop(&["new.service"], true, MINUTE), Ok(()));
     assert_eq!(bench.lines("shown"), ["2"], "the target and the unit");
 }
@@ -71,10 +72,23 @@ fn a_unit_that_starts_before_its_order_arrives_has_not_ended() {
 }
 
 #[test]
-fn a_stop_that_waits_for_other_units_does_not_delay_the_demote_of_an_inactive_unit() {
-    let bench = Bench::new("Wants=a.service");
-    bench.write("a.service.more", "Job=43");
-    assert_eq!(bench.stop(&["a.service"], true, SECONDS), Ok(()));
+fn stops_that_wait_for_other_units_do_not_fail_the_demote_of_inactive_units() {
+    for (recorded, answer) in [
+        (&["a.service", "b.service"][..], ""),
+        (&["a.service"], ""),
+        (&["a.service"], "sleep 0.06"),
+        // The order fails as a whole, because one unit is not loaded.
+        (&["a.service", "b.service", "gone.service"], ""),
+    ] {
+        let bench = Bench::new("Wants=a.service b.service");
+        bench.write("a.service.more", "Job=43");
+        bench.write("b.service.more", "Job=44");
+        bench.write("stop", "case \"$*\" in *gone*) exit 5;; esac");
+        bench.write("busy", answer);
+        let begun = Instant::now();
+        assert_eq!(bench.stop(recorded, true, MINUTE), Ok(()), "{recorded:?} {answer}");
+        assert!(begun.elapsed() < MINUTE / 3, "it has waited for the kills: {recorded:?} {answer}");
+    }
 }
 
 #[test]
