@@ -4,6 +4,7 @@
 //! executor, that thread never waits for a disk ([`crate::executor::starter`]).
 
 use std::fs;
+use std::sync::LazyLock;
 
 use nix::sys::prctl::set_pdeathsig;
 use nix::sys::signal::Signal;
@@ -79,10 +80,15 @@ pub fn state(stat: &str) -> Option<&str> {
 /// Returns whether all of the environment of a process was read, by its /proc/PID/stat from afterwards.
 /// The kernel shows none of it, or only its beginning, if the process replaces its program meanwhile.
 pub fn is_whole(environment: &[u8], stat: &str) -> bool {
+    // An imitation of the kernel, such as gVisor, shows no sizes.
+    static SHOWS_SIZES: LazyLock<bool> = LazyLock::new(|| {
+        let own = fs::read_to_string("/proc/self/stat").unwrap_or_default();
+        number(&own, 51).is_some_and(|end| end != 0)
+    });
     // The kernel sets the start of the code last.
     let is_loaded = number(stat, 26).is_some_and(|start_of_code| start_of_code != 0);
     let size = || number(stat, 51)?.checked_sub(number(stat, 50)?);
-    is_loaded && size() == Some(environment.len() as u64)
+    !*SHOWS_SIZES || is_loaded && size() == Some(environment.len() as u64)
 }
 
 fn number(stat: &str, field: usize) -> Option<u64> {

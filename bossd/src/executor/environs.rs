@@ -63,7 +63,12 @@ impl Environs {
         Self::ask_for(proc, name, value, false)
     }
 
-    /// The same for all values that start like this.
+    /// The same among the processes of this host.
+    pub(super) fn of(name: &str, value: &str) -> Self {
+        Self::new(Path::new("/proc"), name, Path::new(value))
+    }
+
+    /// As [`Self::new`], for all values that start like this.
     pub(super) fn starting(proc: &Path, name: &str, value: &str) -> Self {
         Self::ask_for(proc, name, Path::new(value), true)
     }

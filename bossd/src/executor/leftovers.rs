@@ -77,8 +77,8 @@ pub(super) async fn end(run_directory: &Path, scope: LeftoverScope) -> Vec<i32> 
 /// Ends the tasks of a role that an earlier bossd has left running, after it and its worker were killed.
 /// The conditions of [`end`] apply. Returns the processes that have survived SIGKILL.
 pub(super) async fn end_tasks_of_role(run_directory: &Path) -> Vec<i32> {
-    let value = run_directory.display().to_string();
-    end_orphans(OF_ROLE, &value, async || suspects().collect()).await.marked
+    let environs = Environs::new(Path::new(PROC), OF_ROLE, run_directory).in_a_hurry();
+    end_orphans(environs, async || suspects().collect()).await.marked
 }
 
 async fn end_found(

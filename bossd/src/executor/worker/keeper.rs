@@ -19,6 +19,7 @@ use super::store_program::PROGRAM;
 use super::{MARK, Rest, pause};
 use crate::clock;
 use crate::config::{self, CheckKind, Config, Sources};
+use crate::executor::environs::Environs;
 use crate::executor::runner::survivors::Survivors;
 use crate::executor::runner::tree::orphans::{TasksOf, orphans};
 use crate::executor::runner::tree::{Spared, SparedGuard, Watched};
@@ -315,7 +316,7 @@ async fn end_programs(
         tokio::task::spawn_blocking(move || orphans(&spared)).await.unwrap_or_default()
     };
     let below = end_trees(worker, &find, &spared).await;
-    let mut left = end_orphans(MARK, &worker.to_string(), find).await;
+    let mut left = end_orphans(Environs::of(MARK, &worker.to_string()), find).await;
     // Nothing tells whether these belong to a task, if there was any.
     let unmarked: Vec<_> = below.into_iter().filter(|pid| !left.marked.contains(pid)).collect();
     for (_, survivors) in survivors.iter().filter(|_| was_exclusive) {

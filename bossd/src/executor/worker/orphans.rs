@@ -1,8 +1,6 @@
 //! Ends what a program has left running. Its processes have a variable in their environment, also if
 //! they have left its process group.
 
-use std::path::Path;
-
 use election::Span;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, getsid};
@@ -32,7 +30,7 @@ pub(super) async fn end_trees(
     find: impl AsyncFn() -> Vec<i32>,
     spared: &Spared,
 ) -> Vec<i32> {
-    let mut environs = Environs::new(Path::new("/proc"), MARK, Path::new(&worker.to_string()));
+    let mut environs = Environs::of(MARK, &worker.to_string());
     let is_in_session = |pid: i32| getsid(Some(Pid::from_raw(pid))) == Ok(Pid::from_raw(worker));
     let mut left = Vec::new();
     // An orphan that ends by itself before the kill leaves new ones.
@@ -53,13 +51,11 @@ pub(super) async fn end_trees(
     left
 }
 
-/// Kills all orphans that have this variable. `find` returns the present orphans.
+/// Kills all orphans that this search finds. `find` returns the present orphans.
 pub(in crate::executor) async fn end_orphans(
-    mark: &str,
-    value: &str,
+    mut environs: Environs,
     find: impl AsyncFn() -> Vec<i32>,
 ) -> RemainingOrphans {
-    let mut environs = Environs::new(Path::new("/proc"), mark, Path::new(value));
     let give_up = clock::now().plus(KILL_WITHIN);
     let mut walks = 0;
     loop {

@@ -15,7 +15,7 @@ use std::task::Poll;
 
 use election::Span;
 use nix::sys::signal::{Signal, killpg};
-use nix::unistd::Pid;
+use nix::unistd::{Pid, getpgid};
 use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::process::{Child, Command};
 
@@ -24,6 +24,7 @@ use super::orphans::{KILL_WITHIN, end_orphans};
 use super::{MARK, pause};
 use crate::account::{Account, Ids};
 use crate::clock;
+use crate::executor::environs::Environs;
 use crate::executor::runner::tree::orphans::orphans;
 use crate::executor::runner::tree::{Spared, SparedGuard, Watched};
 use crate::hooks::plan::PATH;
@@ -121,6 +122,7 @@ async fn run_with(
             Interruption::Stop => text(cut),
         }),
     };
+    let group = started.as_ref().ok().and_then(|(child, _)| child.id());
     let (outcome, survivor) = match started {
         Ok((mut child, guard)) => {
             if let (Some(follower), Some(pid)) = (follower, child.id()) {
@@ -132,7 +134,7 @@ async fn run_with(
         }
         Err(why) => (Err(why), None),
     };
-    let left = end_left(program, spared, survivor).await;
+    let left = end_left(program, spared, group, survivor).await;
     let said = said.into_inner().lines.into();
     Run { outcome, took: begun.elapsed(clock::now()), said, left }
 }
@@ -287,25 +289,37 @@ fn text(cut: Interruption) -> String {
     }
 }
 
-/// Kills what a program has left running, and returns what has survived that. `survivor` is its main
-/// process, if that is still there.
+/// Kills what a program has left running, and returns what has survived that. `group` is its process
+/// group. `survivor` is its main process, if that is still there.
 async fn end_left(
     program: &WorkerProgram,
     spared: &Spared,
+    group: Option<u32>,
     survivor: Option<(u32, SparedGuard)>,
 ) -> Vec<i32> {
     for list in [&HELD, &UNKNOWN] {
         list.with_borrow_mut(|list| list.retain(|(process, _)| process.lives()));
     }
     let (mark, value) = &program.mark;
-    let found = end_orphans(mark, value, async || orphans(spared)).await;
+    let found = end_orphans(Environs::of(mark, value), async || orphans(spared)).await;
     let spare = |pid: i32| hold(pid, spared.spare(pid.cast_unsigned()));
     let mut left: Vec<i32> = found.marked.into_iter().filter_map(spare).collect();
     left.extend(survivor.and_then(|(pid, guard)| hold(pid.cast_signed(), guard)));
     for pid in found.unknown {
-        put_aside(pid, spared);
+        // A demote must not fail because a check hangs on a disk.
+        if is_of_no_task(pid, program, group) {
+            spare(pid);
+        } else {
+            put_aside(pid, spared);
+        }
     }
     left
+}
+
+/// Returns whether the program is no task, and this process is in its process `group`.
+fn is_of_no_task(pid: i32, program: &WorkerProgram, group: Option<u32>) -> bool {
+    let found = getpgid(Some(Pid::from_raw(pid))).map(|group| group.as_raw().cast_unsigned());
+    program.mark.0 != OF_TASKS && group.is_some_and(|group| found == Ok(group))
 }
 
 /// Spares an orphan whose environment the kernel does not show. It may belong to any program.
@@ -400,6 +414,10 @@ async fn read(pipe: Option<impl AsyncRead + Unpin>, said: &RefCell<OutputSoFar>,
     said.borrow_mut().add(&line);
 }
 
+/// All processes of a check have this variable, with its name.
+pub(super) const OF_CHECKS: &str = "BOSS_CHECK";
+/// The same for a task.
+pub(super) const OF_TASKS: &str = "BOSS_TASK";
 /// The time from SIGTERM to SIGKILL, as in keepalived.
 const UNTIL_KILL: Span = Span::from_secs(2);
 /// The output is already in the pipe when a program ends.

@@ -148,7 +148,7 @@ async fn left_of(whose: TasksOf, mut left: Vec<i32>, worker: i32) -> Vec<i32> {
     let mut may_act = tasks.search(left.clone()).await.having;
     may_act.extend(tasks.held());
     let worker = worker.to_string();
-    let mut all = Environs::new(Path::new("/proc"), MARK, Path::new(&worker));
+    let mut all = Environs::of(MARK, &worker);
     let known = all.search(left.clone()).await.having;
     // One that has changed its environment may belong to such a task.
     left.retain(|pid| may_act.contains(pid) || !known.contains(pid));

@@ -21,7 +21,7 @@ pub(super) fn program(check: &CheckConfig, argv: &[String], config: &Config) -> 
         argv: argv.to_vec(),
         user: check.user.clone(),
         environment: environment.map(|(name, value)| (name.to_owned(), value)).to_vec(),
-        mark: ("BOSS_CHECK", check.name.clone()),
+        mark: (program::OF_CHECKS, check.name.clone()),
         most_output: MOST_OUTPUT,
     }
 }

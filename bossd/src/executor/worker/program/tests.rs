@@ -80,3 +80,15 @@ async fn a_program_that_has_ended_while_the_worker_stood_still_is_not_reported_a
     });
     assert_eq!(attend(&mut child, cut, &RefCell::default(), 4096, None).await, Ok(()));
 }
+
+#[tokio::test]
+async fn only_a_process_in_the_group_of_a_check_is_known_to_be_no_task() {
+    let child = Command::new("sleep").arg("60").process_group(0).kill_on_drop(true).spawn();
+    let child = child.expect("sleep");
+    let (group, check) = (child.id().expect("it runs"), shell(""));
+    let task = WorkerProgram { mark: (OF_TASKS, "sync".to_owned()), ..shell("") };
+    let pid = group.cast_signed();
+    assert!(is_of_no_task(pid, &check, Some(group)));
+    assert!(!is_of_no_task(pid, &check, Some(group + 1)) && !is_of_no_task(pid, &check, None));
+    assert!(!is_of_no_task(pid, &task, Some(group)));
+}

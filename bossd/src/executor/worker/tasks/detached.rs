@@ -1,14 +1,12 @@
 //! Ends what tasks of the boss or of a role have detached from themselves. Such a process may have its
 //! own session and another environment, as after su(1). It must not act beside the next server.
 
-use std::path::Path;
-
 use super::environment::MARK;
 use crate::config::Config;
 use crate::executor::environs::Environs;
 use crate::executor::runner::tree::orphans::{ProgramTree, TasksOf, orphans};
 use crate::executor::runner::tree::{Spared, reap_adopted};
-use crate::executor::worker::program::unknown_orphans;
+use crate::executor::worker::program::{OF_CHECKS, unknown_orphans};
 
 /// Kills all orphans of this process that no other program has started. Call this when these tasks have
 /// ended. Returns the processes that have survived SIGKILL.
@@ -35,7 +33,7 @@ async fn end_among(
         if found.is_empty() {
             break;
         }
-        let mut environs = Environs::new(Path::new("/proc"), mark, Path::new(name));
+        let mut environs = Environs::of(mark, name);
         let known = environs.search(found.clone()).await.having;
         // Each search would wait for them again.
         unread.extend(environs.held());
@@ -44,6 +42,3 @@ async fn end_among(
     found.append(&mut unread);
     if found.is_empty() { found } else { ProgramTree::of_orphans(&found).kill(spared).await }
 }
-
-/// All processes of a check have this variable, with its name.
-const OF_CHECKS: &str = "BOSS_CHECK";
