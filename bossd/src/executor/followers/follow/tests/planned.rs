@@ -68,3 +68,32 @@ fn without_followers_no_unit_is_stopped() {
     }
     assert!(bench.lines("log").is_empty());
 }
+
+#[test]
+fn a_start_that_is_queued_after_the_first_order_is_cancelled() {
+    // The unit is known from the beginning, or only from the answer after the first order.
+    for known in ["Wants=a.timer a.service", "Wants=a.timer"] {
+        let bench = Bench::new(known);
+        let fires = r#"echo Job=42 >"$at/a.service.more"; echo Triggers=a.service >"$at/a.timer.more""#;
+        let cancels = r#"rm -f "$at/a.service.more""#;
+        let order = format!("case \"$*\" in *a.timer*) {fires};; *a.service*) {cancels};; esac");
+        bench.write("stop", &order);
+        assert_eq!(bench.stop(&[], false, MINUTE), Ok(()));
+        assert!(bench.lines("a.service.more").is_empty(), "it would start after the demote");
+    }
+}
+
+#[test]
+fn a_start_that_is_queued_again_after_each_order_fails_the_demote() {
+    let bench = Bench::new("Wants=a.service");
+    bench.write("a.service.more", "Job=42");
+    let why = bench.stop(&[], false, Duration::from_secs(2)).expect_err("it would start");
+    assert!(why.starts_with("still active: a.service"), "{why}");
+}
+
+#[test]
+fn a_stop_that_waits_for_another_unit_does_not_fail_the_demote_of_an_inactive_one() {
+    let bench = Bench::new("Wants=a.service");
+    bench.write("stop", r#"echo Job=43 >"$at/a.service.more"; exec sleep 9"#);
+    assert_eq!(bench.stop(&[], false, SECONDS), Ok(()));
+}
