@@ -41,6 +41,7 @@ pub mod memory;
 pub mod names;
 pub mod own_program;
 pub mod parent;
+mod proc_stat;
 pub mod state;
 pub mod store_check;
 pub mod sys;

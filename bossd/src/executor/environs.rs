@@ -13,7 +13,7 @@ use nix::unistd::{Pid, gettid};
 use tokio::sync::mpsc;
 
 use crate::clock;
-use crate::parent::{is_whole, state};
+use crate::proc_stat::ProcStat;
 
 /// If the search sleeps at one process for this time, that process is skipped. Normally some thousand
 /// are read in it.
@@ -164,10 +164,8 @@ impl Environs {
 
 /// Returns whether a thread of this process runs, waits only for a processor, or has ended.
 fn is_runnable(thread: Pid) -> bool {
-    match fs::read_to_string(format!("/proc/self/task/{thread}/stat")) {
-        Ok(stat) => state(&stat) == Some("R"),
-        Err(_) => true,
-    }
+    let stat = ProcStat::read(format!("/proc/self/task/{thread}/stat"));
+    stat.is_runnable() || stat.has_ended()
 }
 
 impl EnvironQuestion {
@@ -184,8 +182,8 @@ impl EnvironQuestion {
         }
         let is_new = environment.is_empty() && about("cmdline").is_empty();
         let is_cut = || {
-            let stat = about("stat");
-            is_read && !stat.is_empty() && !is_whole(&environment, &String::from_utf8_lossy(&stat))
+            let stat = ProcStat::read(self.path(pid, "stat"));
+            is_read && !stat.has_ended() && !stat.confirms(&environment)
         };
         // Processes that have ended and kernel threads have no program either.
         let loading = (is_new || is_cut()) && fs::read_link(self.path(pid, "exe")).is_ok();
@@ -198,112 +196,4 @@ impl EnvironQuestion {
 }
 
 #[cfg(test)]
-mod tests {
-    use nix::sys::stat::Mode;
-    use nix::unistd::mkfifo;
-    use tempfile::TempDir;
-
-    use super::*;
-
-    const RUN: &str = "/run/boss";
-
-    fn with(environments: &[(i32, &str)]) -> TempDir {
-        let proc = tempfile::tempdir().expect("a directory");
-        for (pid, environment) in environments {
-            let own = proc.path().join(pid.to_string());
-            fs::create_dir(&own).expect("a directory");
-            fs::write(own.join("environ"), environment.replace(' ', "\0")).expect("written");
-        }
-        proc
-    }
-
-    /// Opening a pipe without a writer blocks, like a process that the kernel holds.
-    fn hold(proc: &TempDir, pid: i32) -> PathBuf {
-        let environment = proc.path().join(format!("{pid}/environ"));
-        fs::remove_file(&environment).expect("it was there");
-        mkfifo(&environment, Mode::S_IRWXU).expect("a pipe");
-        environment
-    }
-
-    fn let_go(pipe: &Path) {
-        drop(fs::OpenOptions::new().write(true).open(pipe).expect("its reader waits"));
-    }
-
-    #[tokio::test]
-    async fn only_processes_with_the_variable_are_found() {
-        let ours = "PATH=/bin BOSS_RUN=/run/boss";
-        let proc = with(&[(1, "PATH=/bin"), (2, ours), (3, "BOSS_RUN=/run/boss2"), (4, ours)]);
-        let mut environs = Environs::new(proc.path(), "BOSS_RUN", Path::new(RUN));
-        // Process 5 does not exist.
-        let found = environs.search(vec![1, 2, 3, 4, 5]).await;
-        assert_eq!(found, ProcessesFound { having: vec![2, 4], loading: false });
-        assert!(environs.held().is_empty());
-        let mut environs = Environs::starting(proc.path(), "BOSS_RUN", RUN);
-        assert_eq!(environs.search(vec![1, 2, 3, 4]).await.having, [2, 3, 4]);
-    }
-
-    #[tokio::test]
-    async fn a_process_with_a_program_and_no_environment_is_still_loading() {
-        let proc = with(&[(1, ""), (2, "")]);
-        let mut environs = Environs::new(proc.path(), "BOSS_RUN", Path::new(RUN));
-        assert_eq!(environs.search(vec![1, 2]).await, ProcessesFound::default());
-        std::os::unix::fs::symlink("/bin/sh", proc.path().join("2/exe")).expect("a link");
-        assert_eq!(
-            environs.search(vec![1, 2]).await,
-            ProcessesFound { having: vec![], loading: true }
-        );
-    }
-
-    #[tokio::test]
-    async fn a_process_that_replaces_its_program_during_the_search_is_still_loading() {
-        // Only the beginning of the old environment was read, and the new program is there already.
-        let proc = with(&[(1, "PATH=/bin ")]);
-        fs::write(proc.path().join("1/cmdline"), "sleep").expect("written");
-        std::os::unix::fs::symlink("/bin/sh", proc.path().join("1/exe")).expect("a link");
-        for (code, end, loading) in [(4096, 129, true), (0, 110, true), (4096, 110, false)] {
-            let stat = format!("1 (sh) S {}{code} {}100 {end} 0", "0 ".repeat(22), "0 ".repeat(23));
-            fs::write(proc.path().join("1/stat"), stat).expect("written");
-            let mut environs = Environs::new(proc.path(), "BOSS_RUN", Path::new(RUN));
-            assert_eq!(environs.search(vec![1]).await.loading, loading, "{code} {end}");
-        }
-    }
-
-    #[tokio::test]
-    async fn a_process_that_blocks_the_search_is_named_and_skipped() {
-        let ours = "BOSS_RUN=/run/boss";
-        let proc = with(&[(1, ours), (2, ours), (3, ours)]);
-        let pipe = hold(&proc, 2);
-        let mut environs = Environs::new(proc.path(), "BOSS_RUN", Path::new(RUN));
-        assert_eq!(environs.search(vec![1, 2, 3]).await.having, [1, 3]);
-        assert_eq!(environs.held(), [2]);
-        assert!(!environs.gave_up());
-        // The second search skips it.
-        assert_eq!(environs.search(vec![1, 2, 3]).await.having, [1, 3]);
-        assert_eq!(environs.held(), [2]);
-        let_go(&pipe);
-    }
-
-    #[tokio::test]
-    async fn a_search_that_is_only_slow_skips_no_process() {
-        // The thread needs several times the patience for this, as if it had to wait for a processor.
-        let proc = with(&[(1, "")]);
-        let environment = [&vec![0; 5_000_000][..], b"BOSS_RUN=/run/boss"].concat();
-        fs::write(proc.path().join("1/environ"), environment).expect("written");
-        let mut environs = Environs::new(proc.path(), "BOSS_RUN", Path::new(RUN));
-        let begun = clock::now();
-        let found = environs.search(vec![1]).await.having;
-        let is_too_slow = begun.elapsed(clock::now()) >= PATIENCE.times(MOST_DELAYS);
-        assert!(found == [1] && environs.held().is_empty() || is_too_slow, "{environs:?}");
-    }
-
-    #[tokio::test]
-    async fn the_search_gives_up_after_several_processes_that_block() {
-        let proc = with(&[(1, ""), (2, ""), (3, ""), (4, ""), (5, "BOSS_RUN=/run/boss")]);
-        let pipes: Vec<_> = (1..5).map(|pid| hold(&proc, pid)).collect();
-        let mut environs = Environs::new(proc.path(), "BOSS_RUN", Path::new(RUN));
-        assert_eq!(environs.search(vec![1, 2, 3, 4, 5]).await, ProcessesFound::default());
-        assert_eq!(environs.held(), [1, 2, 3]);
-        assert!(environs.gave_up());
-        pipes[..3].iter().for_each(|pipe| let_go(pipe));
-    }
-}
+mod tests;

@@ -25,7 +25,7 @@ use super::worker::orphans::end_orphans;
 use crate::clock;
 use crate::hooks::plan::RUN_DIRECTORY;
 use crate::journal;
-use crate::parent::{began, flags};
+use crate::proc_stat::ProcStat;
 
 const PROC: &str = "/proc";
 /// As long as for the process tree of a hook.
@@ -215,21 +215,16 @@ fn suspects() -> impl Iterator<Item = i32> {
     let processes = fs::read_dir(PROC).into_iter().flatten().flatten();
     let pids = processes.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
     pids.filter(move |pid: &i32| {
-        let stat = || fs::read_to_string(format!("{PROC}/{pid}/stat")).unwrap_or_default();
-        pid.cast_unsigned() != std::process::id() && may_be_of_hook(&stat(), since)
+        pid.cast_unsigned() != std::process::id() && may_be_of_hook(&ProcStat::of(*pid), since)
     })
 }
 
 /// Decides by /proc/PID/stat: kernel threads run no program, and processes that started before
 /// `since` are older than the first hook. A process without this information may belong to a hook.
-fn may_be_of_hook(stat: &str, since: Option<u64>) -> bool {
-    let is_of_kernel = flags(stat).is_some_and(|flags| flags & PF_KTHREAD != 0);
-    let is_older = began(stat).zip(since).is_some_and(|(began, since)| began < since);
-    !is_of_kernel && !is_older
+fn may_be_of_hook(stat: &ProcStat, since: Option<u64>) -> bool {
+    let is_older = stat.began().zip(since).is_some_and(|(began, since)| began < since);
+    !stat.is_of_kernel() && !is_older
 }
-
-/// From the kernel's `linux/sched.h`.
-const PF_KTHREAD: u64 = 0x0020_0000;
 
 #[cfg(test)]
 mod tests {
@@ -310,12 +305,14 @@ mod tests {
     #[test]
     fn threads_of_the_kernel_and_what_is_older_than_the_first_hook_are_left_out() {
         let stat = |flags: u64, began: u64| {
-            format!("7 (a ) b) S 1 7 7 0 -1 {flags} 0 0 0 0 0 0 0 0 20 0 1 0 {began} 0 0")
+            let stat =
+                format!("7 (a ) b) S 1 7 7 0 -1 {flags} 0 0 0 0 0 0 0 0 20 0 1 0 {began} 0 0");
+            ProcStat::parse(stat.as_bytes())
         };
         assert!(may_be_of_hook(&stat(0x0040_0000, 500), None));
         assert!(!may_be_of_hook(&stat(0x0020_8040, 500), None));
         assert!(may_be_of_hook(&stat(0, 500), Some(500)));
         assert!(!may_be_of_hook(&stat(0, 499), Some(500)));
-        assert!(may_be_of_hook("", Some(500)), "it is gone, or shows nothing");
+        assert!(may_be_of_hook(&ProcStat::parse(b""), Some(500)), "it is gone, or shows nothing");
     }
 }

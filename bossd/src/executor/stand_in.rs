@@ -3,7 +3,6 @@
 //! and needs no service manager, no bus and no elector. The service manager runs a clean-up after
 //! it, which does the same if the stand-in has died as well.
 
-use std::fs;
 use std::io;
 use std::os::fd::AsFd;
 use std::os::unix::net::UnixStream;
@@ -30,6 +29,7 @@ use super::starter::Starter;
 use crate::config::Config;
 use crate::ipc::marker::MarkerFile;
 use crate::own_program::{OWN_PROGRAM, own_name};
+use crate::proc_stat::ProcStat;
 use crate::{journal, memory, parent, sysexits, systemd};
 
 /// The executor's handle. The stand-in waits as long as the executor lives.
@@ -150,9 +150,7 @@ impl Launcher {
 pub fn run(records: &Path, config: &Path, effects: Effects) -> u8 {
     // If the executor has already ended, this reads the process that adopted this one, which is
     // older.
-    let executor = format!("/proc/{}/stat", getppid());
-    let executor = fs::read_to_string(executor).unwrap_or_default();
-    if let Some(began) = parent::began(&executor) {
+    if let Some(began) = ProcStat::of(getppid().as_raw()).began() {
         // This is the only place that sets it.
         let _ = SINCE.set(began);
     }

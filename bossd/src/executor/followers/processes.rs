@@ -12,7 +12,7 @@ use nix::unistd::{Pid, getsid};
 use super::units::Followers;
 use crate::executor::runner::cgroup::ManagerGroups;
 use crate::executor::runner::tree::Watched;
-use crate::parent::{is_whole, state};
+use crate::proc_stat::ProcStat;
 
 /// Finds the processes of units.
 #[derive(Debug, Clone)]
@@ -122,12 +122,10 @@ impl fmt::Display for UnitProcess {
 /// Returns whether the environment of a process has the mark of a stop command, or was not read whole.
 fn may_be_marked(pid: i32) -> bool {
     let Ok(environment) = std::fs::read(format!("/proc/{pid}/environ")) else { return false };
-    let stat = std::fs::read(format!("/proc/{pid}/stat")).unwrap_or_default();
-    let stat = String::from_utf8_lossy(&stat);
-    let has_ended = matches!(state(&stat), None | Some("Z" | "X"));
+    let stat = ProcStat::of(pid);
     let is_mark = |variable: &[u8]| variable.starts_with(b"SERVICE_RESULT=");
     environment.split(|byte| *byte == 0).any(is_mark)
-        || !(has_ended || is_whole(&environment, &stat))
+        || !(stat.has_ended() || stat.confirms(&environment))
 }
 
 /// Describes the first few processes.

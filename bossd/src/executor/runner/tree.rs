@@ -33,6 +33,7 @@ use nix::unistd::Pid;
 use super::cgroup::ManagerGroups;
 use super::groups::Group;
 use crate::clock;
+use crate::proc_stat::ProcStat;
 pub use spared::{Spared, SparedGuard, Starting};
 pub use watched::Watched;
 
@@ -246,22 +247,17 @@ struct Process {
 
 impl Process {
     fn read(pid: i32) -> Option<Self> {
-        Self::of(pid, &std::fs::read(format!("/proc/{pid}/stat")).ok()?)
+        Self::of(pid, &ProcStat::of(pid))
     }
 
-    fn of(pid: i32, stat: &[u8]) -> Option<Self> {
-        // The name is in parentheses and may contain anything, even parentheses.
-        let after_name = stat.iter().rposition(|byte| *byte == b')')? + 1;
-        let rest = std::str::from_utf8(&stat[after_name..]).ok()?;
-        let fields: Vec<&str> = rest.split_ascii_whitespace().collect();
+    fn of(pid: i32, stat: &ProcStat) -> Option<Self> {
         Some(Self {
             pid,
-            start: fields.get(19)?.parse().ok()?,
-            parent: fields.get(1)?.parse().ok()?,
-            group: fields.get(2)?.parse().ok()?,
+            start: stat.began()?,
+            parent: stat.parent()?,
+            group: stat.group()?,
             // A process whose main thread has ended lives on while the kernel holds another thread.
-            lives: !matches!(*fields.first()?, "Z" | "X" | "x")
-                || fields.get(17)?.parse::<u32>().ok()? > 1,
+            lives: !stat.has_ended() || stat.threads()? > 1,
         })
     }
 

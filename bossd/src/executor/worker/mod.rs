@@ -7,6 +7,7 @@
 //! [`messages`] are what both exchange. In the worker, [`run`] is the main loop, and `program` runs one
 //! program to its end. The work is in `checks`, `tasks`, `score` and `store_program`.
 
+mod blocked;
 pub(super) mod checks;
 mod exchange;
 pub(super) mod handle;

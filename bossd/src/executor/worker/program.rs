@@ -19,6 +19,7 @@ use nix::unistd::{Pid, getpgid};
 use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::process::{Child, Command};
 
+use super::blocked::{forget_ended, hold, put_aside};
 use super::exchange::Exchange;
 use super::orphans::{KILL_WITHIN, end_orphans};
 use super::{MARK, pause};
@@ -26,7 +27,7 @@ use crate::account::{Account, Ids};
 use crate::clock;
 use crate::executor::environs::Environs;
 use crate::executor::runner::tree::orphans::orphans;
-use crate::executor::runner::tree::{Spared, SparedGuard, Watched};
+use crate::executor::runner::tree::{Spared, SparedGuard};
 use crate::hooks::plan::PATH;
 use crate::hooks::trust;
 
@@ -297,9 +298,7 @@ async fn end_left(
     group: Option<u32>,
     survivor: Option<(u32, SparedGuard)>,
 ) -> Vec<i32> {
-    for list in [&HELD, &UNKNOWN] {
-        list.with_borrow_mut(|list| list.retain(|(process, _)| process.lives()));
-    }
+    forget_ended();
     let (mark, value) = &program.mark;
     let found = end_orphans(Environs::of(mark, value), async || orphans(spared)).await;
     let spare = |pid: i32| hold(pid, spared.spare(pid.cast_unsigned()));
@@ -322,37 +321,11 @@ fn is_of_no_task(pid: i32, program: &WorkerProgram, group: Option<u32>) -> bool 
     program.mark.0 != OF_TASKS && group.is_some_and(|group| found == Ok(group))
 }
 
-/// Spares an orphan whose environment the kernel does not show. It may belong to any program.
-pub(super) fn put_aside(pid: i32, spared: &Spared) {
-    let guard = spared.spare(pid.cast_unsigned());
-    UNKNOWN.with_borrow_mut(|unknown| unknown.extend(Watched::of(pid).map(|it| (it, guard))));
-}
-
-/// Returns the living orphans that were put aside.
-pub(super) fn unknown_orphans() -> Vec<i32> {
-    UNKNOWN.with_borrow_mut(|unknown| {
-        unknown.retain(|(process, _)| process.lives());
-        unknown.iter().map(|(process, _)| process.pid()).collect()
-    })
-}
-
-/// Spares a process that the kernel holds, until it ends. Returns `None` if it has ended.
-fn hold(pid: i32, guard: SparedGuard) -> Option<i32> {
-    let process = Watched::of(pid)?;
-    HELD.with_borrow_mut(|held| held.push((process, guard)));
-    Some(pid)
-}
-
 thread_local! {
     /// The last start of each program, by its mark. While one waits for a disk, there is no other one:
     /// each would keep a thread.
     static STARTS: RefCell<BTreeMap<(&'static str, String), Weak<()>>> =
         const { RefCell::new(BTreeMap::new()) };
-    /// Processes that have survived SIGKILL. The search for the orphans of other programs must not wait
-    /// for them.
-    static HELD: RefCell<Vec<(Watched, SparedGuard)>> = const { RefCell::new(Vec::new()) };
-    /// The same for orphans of an unknown program. They have got no signal.
-    static UNKNOWN: RefCell<Vec<(Watched, SparedGuard)>> = const { RefCell::new(Vec::new()) };
 }
 
 /// Keeps the last lines of a program's output, and passes each line to the follower.

@@ -111,7 +111,7 @@ fn a_kill_of_a_group_that_was_given_up_is_not_done_later() {
 fn a_killed_process_lives_until_its_last_thread_has_ended() {
     let lives = |state: &str, threads: u32| {
         let stat = format!("7 (a ) b) {state} 1 7 7 0 -1 0 0 0 0 0 0 0 0 0 20 0 {threads} 0 9");
-        Process::of(7, stat.as_bytes()).unwrap().lives
+        Process::of(7, &ProcStat::parse(stat.as_bytes())).unwrap().lives
     };
     assert!(lives("S", 1) && lives("Z", 2) && !lives("Z", 1));
 }

@@ -3,6 +3,7 @@
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use super::*;
+use crate::executor::runner::tree::Watched;
 
 /// Each program has its own mark.
 static NUMBER: AtomicU32 = AtomicU32::new(0);

@@ -6,7 +6,8 @@ use crate::config::Config;
 use crate::executor::environs::Environs;
 use crate::executor::runner::tree::orphans::{ProgramTree, TasksOf, orphans};
 use crate::executor::runner::tree::{Spared, reap_adopted};
-use crate::executor::worker::program::{OF_CHECKS, unknown_orphans};
+use crate::executor::worker::blocked::unknown_orphans;
+use crate::executor::worker::program::OF_CHECKS;
 
 /// Kills all orphans of this process that no other program has started. Call this when these tasks have
 /// ended. Returns the processes that have survived SIGKILL.

@@ -9,7 +9,7 @@ use super::*;
 use crate::clock;
 use crate::config::{self, Source, Sources};
 use crate::executor::bench::{eventually, run};
-use crate::executor::worker::program::put_aside;
+use crate::executor::worker::blocked::put_aside;
 
 /// The tasks of one worker.
 struct Bed {

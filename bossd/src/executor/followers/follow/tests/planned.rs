@@ -74,7 +74,8 @@ fn a_start_that_is_queued_after_the_first_order_is_cancelled() {
     // The unit is known from the beginning, or only from the answer after the first order.
     for known in ["Wants=a.timer a.service", "Wants=a.timer"] {
         let bench = Bench::new(known);
-        let fires = r#"echo Job=42 >"$at/a.service.more"; echo Triggers=a.service >"$at/a.timer.more""#;
+        let fires =
+            r#"echo Job=42 >"$at/a.service.more"; echo Triggers=a.service >"$at/a.timer.more""#;
         let cancels = r#"rm -f "$at/a.service.more""#;
         let order = format!("case \"$*\" in *a.timer*) {fires};; *a.service*) {cancels};; esac");
         bench.write("stop", &order);
