@@ -2,6 +2,8 @@
 //! /proc/PID/environ waits for the memory of that process. If the kernel holds it on a disk that
 //! does not answer, that may take forever, and it may be any process on this host.
 
+mod loading;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -12,8 +14,10 @@ use election::Span;
 use nix::unistd::{Pid, gettid};
 use tokio::sync::mpsc;
 
+use super::runner::cgroup::is_where_we_are;
 use crate::clock;
 use crate::proc_stat::ProcStat;
+use loading::{InExec, Loading};
 
 /// If the search sleeps at one process for this time, that process is skipped. Normally some thousand
 /// are read in it.
@@ -29,6 +33,7 @@ const MOST_HELD: usize = 3;
 pub(super) struct Environs {
     question: Arc<EnvironQuestion>,
     held: Vec<i32>,
+    loading: Loading,
     gave_up: bool,
     /// How often the search may still stay at a process for `PATIENCE`, if it does not sleep.
     delays_left: u64,
@@ -47,14 +52,15 @@ struct EnvironQuestion {
 pub(super) struct ProcessesFound {
     /// The processes that have the variable.
     pub having: Vec<i32>,
-    /// A process is just being started or replaces its program, so its environment is not known.
+    /// A process is just being started or replaces its program, so its environment is not known. The
+    /// search has to be repeated. After a limited time, this is `false`.
     pub loading: bool,
 }
 
 #[derive(Debug)]
 enum EnvironAnswer {
     Has(i32),
-    Loading,
+    Loading(InExec),
 }
 
 impl Environs {
@@ -78,6 +84,7 @@ impl Environs {
         Self {
             question: Arc::new(EnvironQuestion { proc: proc.to_owned(), wanted, is_start }),
             held: Vec::new(),
+            loading: Loading::default(),
             gave_up: false,
             delays_left: MOST_DELAYS,
         }
@@ -91,15 +98,22 @@ impl Environs {
     /// Searches these processes, except those that were skipped before. A process that has ended or
     /// may not be read has no environment.
     pub(super) async fn search(&mut self, mut pids: Vec<i32>) -> ProcessesFound {
-        let mut found = ProcessesFound::default();
-        pids.retain(|pid| !self.held.contains(pid));
+        let (mut having, mut in_exec) = (Vec::new(), Vec::new());
+        let unread = self.unread();
+        pids.retain(|pid| !unread.contains(pid));
+        let mut take = |answer| match answer {
+            EnvironAnswer::Has(pid) => having.push(pid),
+            EnvironAnswer::Loading(process) => in_exec.push(process),
+        };
         while !pids.is_empty() && self.held.len() < MOST_HELD {
-            let Some(at) = self.ask(&pids, &mut found).await else { break };
+            let Some(at) = self.ask(&pids, &mut take).await else { break };
             self.held.push(pids[at]);
             pids.drain(..=at);
         }
         self.gave_up |= self.held.len() >= MOST_HELD && !pids.is_empty();
-        found
+        let extra = PATIENCE.times(self.delays_left);
+        let loading = self.loading.see(clock::now(), &having, &in_exec, extra);
+        ProcessesFound { having, loading }
     }
 
     /// Returns whether processes remain unread because too many were skipped.
@@ -107,14 +121,14 @@ impl Environs {
         self.gave_up
     }
 
-    /// Returns the processes that could not be read.
-    pub(super) fn held(&self) -> &[i32] {
-        &self.held
+    /// Returns the processes that could not be read: they have blocked a search, or stay inside `exec`.
+    pub(super) fn unread(&self) -> Vec<i32> {
+        [&self.held, self.loading.blocked()].concat()
     }
 
     /// Reads the processes one after the other on a thread. If one cannot be read, the thread is
     /// left behind, and this returns the index of that process.
-    async fn ask(&mut self, pids: &[i32], found: &mut ProcessesFound) -> Option<usize> {
+    async fn ask(&mut self, pids: &[i32], take: &mut impl FnMut(EnvironAnswer)) -> Option<usize> {
         let (sender, mut answers) = mpsc::unbounded_channel();
         let at = Arc::new(AtomicUsize::new(0));
         let reader = Arc::new(OnceLock::new());
@@ -142,10 +156,7 @@ impl Environs {
         loop {
             tokio::select! {
                 biased;
-                answer = answers.recv() => match answer? {
-                    EnvironAnswer::Has(pid) => found.having.push(pid),
-                    EnvironAnswer::Loading => found.loading = true,
-                },
+                answer = answers.recv() => take(answer?),
                 _ = clock::pause(PATIENCE) => {
                     let now = at.load(Ordering::Relaxed);
                     let sleeps = reader.get().is_some_and(|thread| !is_runnable(*thread));
@@ -181,13 +192,15 @@ impl EnvironQuestion {
             return Some(EnvironAnswer::Has(pid));
         }
         let is_new = environment.is_empty() && about("cmdline").is_empty();
-        let is_cut = || {
-            let stat = ProcStat::read(self.path(pid, "stat"));
-            is_read && !stat.has_ended() && !stat.confirms(&environment)
-        };
+        if !is_read && !is_new {
+            return None;
+        }
+        let stat = ProcStat::read(self.path(pid, "stat"));
+        let is_cut = !stat.has_ended() && !stat.confirms(&environment);
         // Processes that have ended and kernel threads have no program either.
-        let loading = (is_new || is_cut()) && fs::read_link(self.path(pid, "exe")).is_ok();
-        loading.then_some(EnvironAnswer::Loading)
+        let loading = (is_new || is_cut) && fs::read_link(self.path(pid, "exe")).is_ok();
+        let is_ours_and_slow = loading && stat.is_runnable() && is_where_we_are(pid);
+        loading.then_some(EnvironAnswer::Loading(InExec { pid, is_ours_and_slow }))
     }
 
     fn path(&self, pid: i32, what: &str) -> PathBuf {

@@ -9,29 +9,22 @@ use std::path::Path;
 use std::thread;
 use std::time::Duration;
 
-use election::Span;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tracing::{error, info, warn};
 
-use super::environs::Environs;
+use super::environs::{Environs, ProcessesFound};
 use super::runner::cgroup::{self, ManagerGroups};
 use super::runner::survivors::Survivors;
-use super::runner::tree;
 use super::runner::unit_name;
 use super::stand_in;
 use super::worker::OF_ROLE;
-use super::worker::orphans::end_orphans;
-use crate::clock;
+use super::worker::orphans::{end_orphans, kill_found};
 use crate::hooks::plan::RUN_DIRECTORY;
 use crate::journal;
 use crate::proc_stat::ProcStat;
 
 const PROC: &str = "/proc";
-/// As long as for the process tree of a hook.
-const KILL_WITHIN: Span = Span::from_millis(40);
-/// Long enough for a killed process to end, but short compared to the whole.
-const BETWEEN_WALKS: Span = Span::from_millis(1);
 
 /// Which processes to end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -49,8 +42,9 @@ pub(super) enum LeftoverScope {
 pub(super) async fn end(run_directory: &Path, scope: LeftoverScope) -> Vec<i32> {
     let mut environs = Environs::new(Path::new(PROC), RUN_DIRECTORY, run_directory).in_a_hurry();
     let mut left = end_found(run_directory, scope, &mut environs).await;
+    let unread = environs.unread();
     let (ours, others): (Vec<i32>, Vec<i32>) =
-        environs.held().iter().partition(|pid| cgroup::is_where_we_are(**pid));
+        unread.iter().partition(|pid| cgroup::is_where_we_are(**pid));
     if !ours.is_empty() && !environs.gave_up() {
         error!(
             message_id = journal::HOOK_SURVIVES,
@@ -61,24 +55,26 @@ pub(super) async fn end(run_directory: &Path, scope: LeftoverScope) -> Vec<i32> 
     if environs.gave_up() {
         error!(
             message_id = journal::HOOK_SURVIVES,
-            "processes {:?} are blocked in the kernel (see ps -l), so the search was given up: \
-             hooks of the last run may still be active",
-            environs.held()
+            "processes {unread:?} are blocked in the kernel (see ps -l), so the search was given up: \
+             hooks of the last run may still be active"
         );
     } else if !others.is_empty() {
         // This happens to every process that uses the disk that does not answer.
         let what = "it is unknown whether a hook of the last run has started them";
         warn!("processes {others:?} of other units are blocked in the kernel (see ps -l): {what}");
     }
-    left.extend(if environs.gave_up() { environs.held() } else { &ours });
+    left.extend(if environs.gave_up() { unread } else { ours });
     left
 }
 
 /// Ends the tasks of a role that an earlier bossd has left running, after it and its worker were killed.
-/// The conditions of [`end`] apply. Returns the processes that have survived SIGKILL.
-pub(super) async fn end_tasks_of_role(run_directory: &Path) -> Vec<i32> {
+/// The conditions of [`end`] apply. Returns the processes that have survived SIGKILL. If this node
+/// `had_role`, it also returns those of this unit that could not be read.
+pub(super) async fn end_tasks_of_role(run_directory: &Path, had_role: bool) -> Vec<i32> {
     let environs = Environs::new(Path::new(PROC), OF_ROLE, run_directory).in_a_hurry();
-    end_orphans(environs, async || suspects().collect()).await.marked
+    let mut left = end_orphans(environs, async || suspects().collect()).await;
+    left.unknown.retain(|pid| had_role && cgroup::is_where_we_are(*pid));
+    [left.marked, left.unknown].concat()
 }
 
 async fn end_found(
@@ -86,46 +82,33 @@ async fn end_found(
     scope: LeftoverScope,
     environs: &mut Environs,
 ) -> Vec<i32> {
-    let give_up = clock::now().plus(KILL_WITHIN);
     let mut told = false;
     let killed = Survivors::default();
-    for walk in 1.. {
+    let search = async || {
         let groups = ManagerGroups::here();
         let is_of_unit =
             |pid: &i32| groups.is_in(*pid, |unit| unit_name::is_of(run_directory, unit));
-        let (mut left, others): (Vec<i32>, Vec<i32>) = suspects().partition(is_of_unit);
-        // A hook that was started right when its executor died has no environment yet. So a process
-        // that is just being started may be one.
-        let mut loading = false;
-        if scope == LeftoverScope::All {
-            let found = environs.search(others).await;
-            left.extend(found.having);
-            loading = found.loading;
-        }
+        let (of_units, others): (Vec<i32>, Vec<i32>) = suspects().partition(is_of_unit);
+        let found = match scope {
+            LeftoverScope::All => environs.search(others).await,
+            LeftoverScope::Units => ProcessesFound::default(),
+        };
         // A process that was found once still counts if it cannot be read any more.
-        killed.add(&left);
-        left = killed.still_there().await;
-        // However long a walk takes, each process is killed at least once before this gives up.
-        let is_over = walk >= tree::LEAST_WALKS && give_up.over_when_either(clock::now());
-        if left.is_empty() && (!loading || is_over) {
-            break;
-        }
-        if is_over {
-            error!(
-                message_id = journal::HOOK_SURVIVES,
-                "hooks of the last run have survived SIGKILL: processes {left:?} (see ps -l)"
-            );
-            return left;
-        }
+        killed.add(&[of_units, found.having].concat());
+        let left = killed.still_there().await;
         if !left.is_empty() && !std::mem::replace(&mut told, true) {
             warn!("hooks of the last run are still running: killing processes {left:?}");
         }
-        for pid in left {
-            let _ = kill(Pid::from_raw(pid), Signal::SIGKILL);
-        }
-        let _ = clock::pause(BETWEEN_WALKS).await;
+        ProcessesFound { having: left, loading: found.loading }
+    };
+    let left = kill_found(search).await;
+    if !left.is_empty() {
+        error!(
+            message_id = journal::HOOK_SURVIVES,
+            "hooks of the last run have survived SIGKILL: processes {left:?} (see ps -l)"
+        );
     }
-    Vec::new()
+    left
 }
 
 /// After a clean-up that has demoted everything, ends the other processes in its unit: what hooks
@@ -262,7 +245,7 @@ mod tests {
         assert!(hook.wait().expect("our child").code().is_none(), "killed");
         assert!(task.try_wait().expect("our child").is_none(), "it is no hook");
         let mut hook = sleeper(directory.path());
-        assert!(end_tasks_of_role(directory.path()).await.is_empty());
+        assert!(end_tasks_of_role(directory.path(), false).await.is_empty());
         assert!(task.wait().expect("our child").code().is_none(), "killed");
         assert!(hook.try_wait().expect("our child").is_none(), "still running");
         hook.kill().expect("our child");

@@ -100,11 +100,11 @@ pub(super) async fn daemon(environment: Environment) -> Result<Daemon, ExecutorE
 /// have survived SIGKILL. Those of hooks are added to the `survivors`.
 async fn end_leftovers(config: &Config, scope: LeftoverScope, survivors: &Survivors) -> Vec<i32> {
     let records = config.node.record_directory();
-    let had_role = Record::of_role(&records).known().is_some()
-        || config.tasks.iter().any(|task| TasksOf::Role.include(&task.when));
+    let had_role = Record::of_role(&records).known().is_some();
+    let has_tasks = config.tasks.iter().any(|task| TasksOf::Role.include(&task.when));
     let of_role = async {
-        if had_role {
-            leftovers::end_tasks_of_role(&config.node.run_directory).await
+        if had_role || has_tasks {
+            leftovers::end_tasks_of_role(&config.node.run_directory, had_role).await
         } else {
             Vec::new()
         }

@@ -356,7 +356,7 @@ const KILL_WITHIN: Span = Span::from_millis(40);
 
 /// Even without time left: one walk to find processes, one to find what was forked meanwhile, one
 /// to confirm the end.
-pub(crate) const LEAST_WALKS: u32 = 3;
+const LEAST_WALKS: u32 = 3;
 
 /// How long a process may take to end in order after SIGTERM.
 pub(super) const UNTIL_KILL: Span = Span::from_secs(1);

@@ -334,7 +334,7 @@ async fn end_programs(
     for (whose, survivors) in survivors {
         let mut environs = whose.search();
         survivors.add(&environs.search(left.marked.clone()).await.having);
-        survivors.add(environs.held());
+        survivors.add(&environs.unread());
     }
     // All of them belong to no hook, and no search may take them for one.
     let spare = |pid: &i32| spared.spare(pid.cast_unsigned());

@@ -10,10 +10,9 @@ use nix::unistd::Pid;
 
 use super::work::Family;
 use super::{
-    BETWEEN_WALKS, KILL_WITHIN, Process, ProcessTree, Spared, adopted, as_pid, kill_repeatedly,
-    pause_or_yield, signal,
+    BETWEEN_WALKS, Process, ProcessTree, Spared, adopted, as_pid, kill_repeatedly, pause_or_yield,
+    signal,
 };
-use crate::clock;
 use crate::config::TaskTime;
 use crate::executor::environs::Environs;
 use crate::executor::worker::MARK;
@@ -115,12 +114,12 @@ pub async fn kill_worker(whose: TasksOf, worker: Option<u32>, spared: &Spared) -
     let mut environs = whose.search();
     let orphans = orphans(spared);
     let of_earlier = async {
-        let (give_up, mut left) = (clock::now().plus(KILL_WITHIN), Vec::new());
+        let mut left = Vec::new();
         loop {
             let found = environs.search(orphans.clone()).await;
             left.extend(found.having);
             left = ProgramTree::of_orphans(&left).kill(spared).await;
-            if !found.loading || give_up.over_when_either(clock::now()) {
+            if !found.loading {
                 return left;
             }
             pause_or_yield(BETWEEN_WALKS).await;
@@ -133,7 +132,7 @@ pub async fn kill_worker(whose: TasksOf, worker: Option<u32>, spared: &Spared) -
         left = left_of(whose, left, worker.pid).await;
     }
     // The kernel holds these orphans, and does not tell which process has started them.
-    left.extend(environs.held());
+    left.extend(environs.unread());
     left
 }
 
@@ -146,7 +145,7 @@ async fn left_of(whose: TasksOf, mut left: Vec<i32>, worker: i32) -> Vec<i32> {
     }
     let mut tasks = whose.search();
     let mut may_act = tasks.search(left.clone()).await.having;
-    may_act.extend(tasks.held());
+    may_act.extend(tasks.unread());
     let worker = worker.to_string();
     let mut all = Environs::of(MARK, &worker);
     let known = all.search(left.clone()).await.having;

@@ -1,0 +1,127 @@
+//! Decides how long repeated searches wait for processes that are inside `exec`, where the kernel shows
+//! no environment. Each gets its own time. One that stays there counts as blocked. On a busy host new
+//! ones come all the time, so only those of the first searches are awaited.
+
+use std::collections::BTreeMap;
+
+use election::{Moment, Span};
+
+/// `exec` takes this long only if it waits for a disk or a processor.
+const EXEC_WITHIN: Span = Span::from_millis(40);
+/// Even without time left, because the whole host may have stood still.
+const LEAST_SEARCHES: u32 = 4;
+
+/// A process that a search has seen inside `exec`.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct InExec {
+    pub(super) pid: i32,
+    /// It is in bossd's unit, and waits only for a processor.
+    pub(super) is_ours_and_slow: bool,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Loading {
+    /// How long new processes have been awaited; `None` before the first search.
+    takes_new: Option<Wait>,
+    awaited: BTreeMap<i32, Wait>,
+    blocked: Vec<i32>,
+}
+
+#[derive(Debug, Clone, Copy)]
+struct Wait {
+    since: Moment,
+    searches: u32,
+}
+
+impl Wait {
+    fn begin(since: Moment) -> Self {
+        Self { since, searches: 0 }
+    }
+
+    /// Counts a search, and returns whether the wait goes on after it.
+    fn goes_on(&mut self, now: Moment, limit: Span) -> bool {
+        self.searches += 1;
+        self.searches < LEAST_SEARCHES || self.since.elapsed(now) < limit
+    }
+}
+
+impl Loading {
+    /// Takes the result of a search, and returns whether another one must follow. A slow process of
+    /// bossd's unit gets the `extra` time.
+    pub(super) fn see(
+        &mut self,
+        now: Moment,
+        having: &[i32],
+        seen: &[InExec],
+        extra: Span,
+    ) -> bool {
+        // It may have started others since the last search.
+        if having.iter().any(|pid| self.awaited.contains_key(pid)) {
+            self.takes_new = None;
+        }
+        let takes_new = self.takes_new.get_or_insert(Wait::begin(now)).goes_on(now, EXEC_WITHIN);
+        let before = std::mem::take(&mut self.awaited);
+        for InExec { pid, is_ours_and_slow } in seen.iter().copied() {
+            let new = takes_new.then_some(Wait::begin(now));
+            let Some(mut wait) = before.get(&pid).copied().or(new) else { continue };
+            let limit = if is_ours_and_slow { EXEC_WITHIN.plus(extra) } else { EXEC_WITHIN };
+            if wait.goes_on(now, limit) {
+                self.awaited.insert(pid, wait);
+            } else {
+                self.blocked.push(pid);
+            }
+        }
+        !self.awaited.is_empty()
+    }
+
+    /// Returns the processes that have stayed inside `exec`.
+    pub(super) fn blocked(&self) -> &[i32] {
+        &self.blocked
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const EXTRA: Span = Span::from_millis(100);
+
+    /// Searches every `step` milliseconds for as long as that is asked for. `host` returns the marked
+    /// processes and those inside `exec` at a time. Returns the last time and the blocked processes.
+    fn run(step: usize, slow: bool, host: fn(i32) -> (Vec<i32>, Vec<i32>)) -> (i32, Vec<i32>) {
+        let mut loading = Loading::default();
+        let is_last = |ms: &i32| {
+            let now = Moment::default().plus(Span::from_millis(ms.cast_unsigned().into()));
+            let (having, seen) = host(*ms);
+            let seen: Vec<_> =
+                seen.into_iter().map(|pid| InExec { pid, is_ours_and_slow: slow }).collect();
+            !loading.see(now, &having, &seen, EXTRA) && having.is_empty()
+        };
+        let end = (0..10_000).step_by(step).find(is_last).expect("the searches end");
+        (end, loading.blocked)
+    }
+
+    #[test]
+    fn a_process_is_blocked_when_its_time_is_over_and_it_was_seen_several_times() {
+        let stays = |_| (vec![], vec![7]);
+        assert_eq!(run(1, false, stays), (40, vec![7]));
+        assert_eq!(run(1, true, stays), (140, vec![7]));
+        assert_eq!(run(500, true, stays), (1_500, vec![7]));
+    }
+
+    #[test]
+    fn programs_that_a_busy_host_starts_are_not_blocked_and_do_not_prolong_the_searches() {
+        assert_eq!(run(1, true, |ms| (vec![], vec![ms])), (40, vec![]));
+        assert_eq!(run(1, false, |ms| (vec![], vec![ms / 39])), (78, vec![]));
+    }
+
+    #[test]
+    fn the_child_of_a_process_that_was_found_late_is_awaited_too() {
+        let host = |ms| match ms {
+            ..100 => (vec![], vec![7]),
+            100 => (vec![7], vec![]),
+            _ => (vec![], vec![8]),
+        };
+        assert_eq!(run(1, true, host), (241, vec![8]));
+    }
+}
