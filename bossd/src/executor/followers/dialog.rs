@@ -7,7 +7,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use super::systemctl::Systemctl;
-use super::units::{Followers, UnitProperties, has_job};
+use super::units::{Followers, UnitProperties, job_of};
 
 /// The orders to systemd and the questions about the units that follow the boss.
 #[derive(Debug)]
@@ -196,7 +196,7 @@ impl Dialog {
     /// Returns whether the job that this answer shows for a unit may be a start.
     pub(super) fn may_start(&self, answer: &Answer, unit: &str) -> bool {
         let is_stopped = answer.stopped.contains(unit) && self.stopped.contains(unit);
-        !is_stopped && answer.properties.get(unit).is_some_and(has_job)
+        !is_stopped && answer.properties.get(unit).and_then(job_of).is_some()
     }
 
     /// Returns whether only another order can cancel a start of this unit.

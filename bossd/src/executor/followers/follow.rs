@@ -13,7 +13,7 @@ use super::processes::{Processes, UnitProcess, describe};
 use super::start::{start, start_again};
 use super::systemctl::Systemctl;
 use super::unit_files;
-use super::units::{Followers, UnitProperties, has_ended, has_job};
+use super::units::{Followers, UnitProperties, has_ended, job_of};
 use crate::executor::record::Record;
 use crate::executor::runner::tree::Spared;
 use crate::hooks::plan::RUN_DIRECTORY;
@@ -121,7 +121,7 @@ impl<'s> Stop<'s> {
     /// one is named and checked.
     fn stop_in_order(mut self, end: Instant) -> Result<(), String> {
         let mut left = self.followers.units();
-        let (mut ordered, mut stopping): (Vec<String>, Vec<String>) = Default::default();
+        let mut ordered: Vec<String> = Vec::new();
         let (mut refused, mut looked) = (None, false);
         for round in 0.. {
             // The first round stops all units. Later rounds stop new ones, and every few rounds all
@@ -130,14 +130,11 @@ impl<'s> Stop<'s> {
             let due: Vec<String> = left.iter().filter(is_due).cloned().collect();
             if round == 0 || !due.is_empty() {
                 refused = self.order_to_stop(&due, end).err().or(refused);
-                if self.systemd.stops_left() > 0 {
-                    stopping.extend(due.iter().cloned());
-                }
                 ordered.extend(due);
             }
             let mut unanswered = None;
             match self.systemd.until(end).ask(&mut self.followers, &[]) {
-                Ok(properties) => (left, looked) = (self.may_run(&properties, &stopping), true),
+                Ok(properties) => (left, looked) = (self.may_run(&properties, end), true),
                 Err(why) => unanswered = Some(why),
             }
             let running = self.processes.of_with_retry(&self.followers);
@@ -160,14 +157,17 @@ impl<'s> Stop<'s> {
         Ok(())
     }
 
-    /// Returns the units that are active, or whose start may be queued. An order to stop cancels a
-    /// start, so the job of a unit that is still `stopping` is that order.
-    fn may_run(&self, properties: &UnitProperties, stopping: &[String]) -> Vec<String> {
+    /// Returns the units that are active, or whose start may be queued.
+    fn may_run(&self, properties: &UnitProperties, end: Instant) -> Vec<String> {
         let active = self.followers.still_active(properties);
+        let job = |unit: &String| properties.get(unit).and_then(job_of);
+        let mut units = self.followers.units();
+        let is_any_queued = units.iter().any(|unit| !active.contains(unit) && job(unit).is_some());
+        let stops = if is_any_queued { self.systemd.until(end).stop_jobs() } else { Vec::new() };
         let may_start =
-            |unit: &String| !stopping.contains(unit) && properties.get(unit).is_some_and(has_job);
-        let units = self.followers.units().into_iter();
-        units.filter(|unit| active.contains(unit) || may_start(unit)).collect()
+            |unit: &String| job(unit).is_some_and(|job| stops.iter().all(|stop| stop != job));
+        units.retain(|unit| active.contains(unit) || may_start(unit));
+        units
     }
 
     /// Adds template instances that only the socket which started them still names. In a planned

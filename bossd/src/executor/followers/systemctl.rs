@@ -91,6 +91,17 @@ impl Systemctl {
         self.left.load(Ordering::Relaxed)
     }
 
+    /// Returns the numbers of the queued jobs that stop a unit, or none if systemd does not tell them.
+    pub(super) fn stop_jobs(&self) -> Vec<String> {
+        let list = self.run(&["list-jobs", "--no-legend", "--full"]);
+        let list = list.and_then(|output| answered("list-jobs", &output)).unwrap_or_default();
+        let stop = |line: &str| match line.split_whitespace().collect::<Vec<_>>()[..] {
+            [number, _unit, "stop", ..] => Some(number.to_owned()),
+            _ => None,
+        };
+        list.lines().filter_map(stop).collect()
+    }
+
     /// Queries the target and all units that follow it, including the `further` properties. This
     /// needs only one call if it finds no new units.
     pub(crate) fn ask(

@@ -242,9 +242,9 @@ pub(crate) fn has_ended(state: &str) -> bool {
     matches!(state, "inactive" | "failed")
 }
 
-/// Returns whether systemd has queued a start or a stop of this unit. It does not say which.
-pub(super) fn has_job(properties: &Properties) -> bool {
-    properties.get("Job").is_some_and(|job| !matches!(job.as_str(), "" | "0"))
+/// Returns the number of the start or stop that systemd has queued for this unit. It does not say which.
+pub(super) fn job_of(properties: &Properties) -> Option<&String> {
+    properties.get("Job").filter(|job| !matches!(job.as_str(), "" | "0"))
 }
 
 /// Returns the units that these properties name.

@@ -59,6 +59,31 @@ fn an_urgent_demote_cancels_the_queued_start_of_a_unit_that_is_not_recorded() {
     assert_eq!(machine.property("late.service", "ActiveState"), "inactive");
 }
 
+/// The stop of an inactive unit waits for a service that does not follow the boss, and ends slowly.
+const WAITING_STOP: &str = "cd /etc/systemd/system
+printf '[Unit]\\nAfter=job.service\\n[Service]\\nExecStart=sleep 86419\\n' >slow.service
+printf 'KillSignal=SIGCONT\\nTimeoutStopSec=infinity\\n' >>slow.service
+systemctl start slow.service
+systemctl stop --no-block slow.service";
+
+#[test]
+fn a_planned_demote_does_not_take_a_queued_stop_for_a_start() {
+    let Some((tree, packages)) = possible() else { return };
+    let mut site = Site::configured_some(&tree, &packages, 1);
+    site.machine(0).done(JOB);
+    site.alone();
+    let machine = site.machine(0);
+    machine.done("systemctl enable --quiet job.socket");
+    let promoted = call(machine, "promote", "BOSS_DEADLINE_MS=10000");
+    assert!(promoted.success, "{}", promoted.text);
+    machine.done(WAITING_STOP);
+    // Its order uses up the time, except for one look. A slow machine may need more for that.
+    let demotes = |_| call(machine, "demote", "BOSS_DEADLINE_MS=2000").success;
+    assert!((0..5).any(demotes), "nothing runs, and nothing would start");
+    assert_ne!(machine.property("job.service", "Job"), "", "its stop still waits");
+    machine.done("systemctl kill --signal=KILL slow.service");
+}
+
 fn starts_nothing(tree: &Tree) {
     let Some((_, packages)) = possible() else { return };
     let mut site = Site::configured_some(tree, &packages, 1);

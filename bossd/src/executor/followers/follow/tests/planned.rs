@@ -88,6 +88,7 @@ fn a_start_that_is_queued_after_the_first_order_is_cancelled() {
 fn a_start_that_is_queued_again_after_each_order_fails_the_demote() {
     let bench = Bench::new("Wants=a.service");
     bench.write("a.service.more", "Job=42");
+    bench.write("list-jobs", "echo '42 a.service start waiting'; echo '43 b.service stop running'");
     let why = bench.stop(&[], false, Duration::from_secs(2)).expect_err("it would start");
     assert!(why.starts_with("still active: a.service"), "{why}");
 }
@@ -95,6 +96,7 @@ fn a_start_that_is_queued_again_after_each_order_fails_the_demote() {
 #[test]
 fn a_stop_that_waits_for_another_unit_does_not_fail_the_demote_of_an_inactive_one() {
     let bench = Bench::new("Wants=a.service");
-    bench.write("stop", r#"echo Job=43 >"$at/a.service.more"; exec sleep 9"#);
-    assert_eq!(bench.stop(&[], false, SECONDS), Ok(()));
+    bench.write("a.service.more", "Job=43");
+    bench.write("list-jobs", "echo '43 a.service stop waiting'");
+    assert_eq!(bench.stop(&[], false, MINUTE), Ok(()));
 }
