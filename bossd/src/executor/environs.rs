@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::thread;
+use std::time::{Duration, Instant};
 
 use election::Span;
 use nix::unistd::{Pid, gettid};
@@ -27,6 +28,9 @@ const MOST_DELAYS: u64 = 20;
 const DELAYS_IN_A_HURRY: u64 = 2;
 /// After this many skipped processes the search ends, because a demote cannot wait for more.
 const MOST_HELD: usize = 3;
+/// Between two looks at a process that stays inside `exec`.
+const SHORTEST_PAUSE: Duration = Duration::from_millis(1);
+const LONGEST_PAUSE: Duration = Duration::from_millis(20);
 
 /// A search, and the processes that could not be read.
 #[derive(Debug)]
@@ -121,9 +125,35 @@ impl Environs {
         self.gave_up
     }
 
-    /// Returns the processes that could not be read: they have blocked a search, or stay inside `exec`.
+    /// Returns the processes that could not be read, because they have blocked a search.
+    pub(super) fn held(&self) -> &[i32] {
+        &self.held
+    }
+
+    /// Returns the processes that have stayed inside `exec` during repeated searches.
+    pub(super) fn in_exec(&self) -> &[i32] {
+        self.loading.blocked()
+    }
+
+    /// Returns both kinds of processes that could not be read.
     pub(super) fn unread(&self) -> Vec<i32> {
-        [&self.held, self.loading.blocked()].concat()
+        [self.held(), self.in_exec()].concat()
+    }
+
+    /// Returns a wait for another thread, which ends when this process can be read. It tells whether the
+    /// process has the variable.
+    pub(super) fn read_patiently(&self, pid: i32) -> impl FnOnce() -> bool + Send + 'static {
+        let question = Arc::clone(&self.question);
+        move || {
+            let begun = Instant::now();
+            loop {
+                match question.ask_about(pid) {
+                    Some(EnvironAnswer::Loading(_)) => {}
+                    answer => return answer.is_some(),
+                }
+                thread::sleep((begun.elapsed() / 8).clamp(SHORTEST_PAUSE, LONGEST_PAUSE));
+            }
+        }
     }
 
     /// Reads the processes one after the other on a thread. If one cannot be read, the thread is
@@ -199,8 +229,8 @@ impl EnvironQuestion {
         let is_cut = !stat.has_ended() && !stat.confirms(&environment);
         // Processes that have ended and kernel threads have no program either.
         let loading = (is_new || is_cut) && fs::read_link(self.path(pid, "exe")).is_ok();
-        let is_ours_and_slow = loading && stat.is_runnable() && is_where_we_are(pid);
-        loading.then_some(EnvironAnswer::Loading(InExec { pid, is_ours_and_slow }))
+        let in_exec = || InExec { pid, is_ours: is_where_we_are(pid), is_slow: stat.is_runnable() };
+        loading.then(in_exec).map(EnvironAnswer::Loading)
     }
 
     fn path(&self, pid: i32, what: &str) -> PathBuf {

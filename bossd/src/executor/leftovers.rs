@@ -19,7 +19,7 @@ use super::runner::survivors::Survivors;
 use super::runner::unit_name;
 use super::stand_in;
 use super::worker::OF_ROLE;
-use super::worker::orphans::{end_orphans, kill_found};
+use super::worker::orphans::{await_unread, end_orphans, kill_found};
 use crate::hooks::plan::RUN_DIRECTORY;
 use crate::journal;
 use crate::proc_stat::ProcStat;
@@ -36,12 +36,35 @@ pub(super) enum LeftoverScope {
     Units,
 }
 
+/// What a search could not end.
+#[derive(Debug, Default)]
+pub(super) struct Leftovers {
+    /// They have survived SIGKILL.
+    survived: Vec<i32>,
+    /// Processes of this unit that the search could not read.
+    unread: Option<(Environs, Vec<i32>)>,
+}
+
+impl Leftovers {
+    pub(super) fn is_empty(&self) -> bool {
+        self.survived.is_empty() && self.unread.as_ref().is_none_or(|(_, pids)| pids.is_empty())
+    }
+
+    pub(super) fn count_among(self, survivors: &Survivors) {
+        survivors.add(&self.survived);
+        if let Some((search, pids)) = self.unread {
+            for pid in pids {
+                await_unread(pid, &search, survivors);
+            }
+        }
+    }
+}
+
 /// Ends what hooks of this instance left running. The caller must hold the instance's lock and run
-/// no hook yet. Returns the processes that have survived SIGKILL, and those of this unit that may
-/// belong to a hook but could not be read.
-pub(super) async fn end(run_directory: &Path, scope: LeftoverScope) -> Vec<i32> {
+/// no hook yet.
+pub(super) async fn end(run_directory: &Path, scope: LeftoverScope) -> Leftovers {
     let mut environs = Environs::new(Path::new(PROC), RUN_DIRECTORY, run_directory).in_a_hurry();
-    let mut left = end_found(run_directory, scope, &mut environs).await;
+    let mut survived = end_found(run_directory, scope, &mut environs).await;
     let unread = environs.unread();
     let (ours, others): (Vec<i32>, Vec<i32>) =
         unread.iter().partition(|pid| cgroup::is_where_we_are(**pid));
@@ -63,18 +86,21 @@ pub(super) async fn end(run_directory: &Path, scope: LeftoverScope) -> Vec<i32> 
         let what = "it is unknown whether a hook of the last run has started them";
         warn!("processes {others:?} of other units are blocked in the kernel (see ps -l): {what}");
     }
-    left.extend(if environs.gave_up() { unread } else { ours });
-    left
+    if environs.gave_up() {
+        // They stand for the processes that were not searched.
+        survived.extend(environs.held());
+    }
+    Leftovers { survived, unread: Some((environs, ours)) }
 }
 
 /// Ends the tasks of a role that an earlier bossd has left running, after it and its worker were killed.
-/// The conditions of [`end`] apply. Returns the processes that have survived SIGKILL. If this node
-/// `had_role`, it also returns those of this unit that could not be read.
-pub(super) async fn end_tasks_of_role(run_directory: &Path, had_role: bool) -> Vec<i32> {
-    let environs = Environs::new(Path::new(PROC), OF_ROLE, run_directory).in_a_hurry();
-    let mut left = end_orphans(environs, async || suspects().collect()).await;
-    left.unknown.retain(|pid| had_role && cgroup::is_where_we_are(*pid));
-    [left.marked, left.unknown].concat()
+/// The conditions of [`end`] apply. Processes that cannot be read count only if this node `had_role`.
+pub(super) async fn end_tasks_of_role(run_directory: &Path, had_role: bool) -> Leftovers {
+    let mut environs = Environs::new(Path::new(PROC), OF_ROLE, run_directory).in_a_hurry();
+    let survived = end_orphans(&mut environs, async || suspects().collect()).await;
+    let mut ours = environs.unread();
+    ours.retain(|pid| had_role && cgroup::is_where_we_are(*pid));
+    Leftovers { survived, unread: Some((environs, ours)) }
 }
 
 async fn end_found(

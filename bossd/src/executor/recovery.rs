@@ -10,7 +10,7 @@ use super::blocking::run_within;
 use super::daemon::Daemon;
 use super::environment::Environment;
 use super::error::{ExecutorError, system};
-use super::leftovers::{self, LeftoverScope};
+use super::leftovers::{self, LeftoverScope, Leftovers};
 use super::record::Record;
 use super::runner::Runner;
 use super::runner::survivors::Survivors;
@@ -92,13 +92,13 @@ pub(super) async fn daemon(environment: Environment) -> Result<Daemon, ExecutorE
     }
     let daemon = Daemon::new(environment, machine, marker);
     let mut daemon = daemon.map_err(system("setting up a timer"))?;
-    daemon.end_last_role(&left_of_role);
+    daemon.end_last_role(left_of_role);
     Ok(daemon)
 }
 
-/// Ends what hooks and the tasks of a role have left running. Returns the processes of such tasks that
-/// have survived SIGKILL. Those of hooks are added to the `survivors`.
-async fn end_leftovers(config: &Config, scope: LeftoverScope, survivors: &Survivors) -> Vec<i32> {
+/// Ends what hooks and the tasks of a role have left running. Returns what remains of such tasks. What
+/// remains of hooks is added to the `survivors`.
+async fn end_leftovers(config: &Config, scope: LeftoverScope, survivors: &Survivors) -> Leftovers {
     let records = config.node.record_directory();
     let had_role = Record::of_role(&records).known().is_some();
     let has_tasks = config.tasks.iter().any(|task| TasksOf::Role.include(&task.when));
@@ -106,11 +106,11 @@ async fn end_leftovers(config: &Config, scope: LeftoverScope, survivors: &Surviv
         if had_role || has_tasks {
             leftovers::end_tasks_of_role(&config.node.run_directory, had_role).await
         } else {
-            Vec::new()
+            Leftovers::default()
         }
     };
     let (of_hooks, of_role) = tokio::join!(leftovers::end(&records, scope), of_role);
-    survivors.add(&of_hooks);
+    of_hooks.count_among(survivors);
     of_role
 }
 

@@ -5,6 +5,7 @@ use election::Moment;
 
 use super::Daemon;
 use super::stop::Stopping;
+use crate::executor::leftovers::Leftovers;
 use crate::ipc::{Part, RoleOrder, ToElector};
 
 impl Daemon {
@@ -18,7 +19,7 @@ impl Daemon {
 
     /// Gives up the role that an earlier bossd may have had. `left` are processes of its tasks that have
     /// survived SIGKILL.
-    pub(in crate::executor) fn end_last_role(&mut self, left: &[i32]) {
+    pub(in crate::executor) fn end_last_role(&mut self, left: Leftovers) {
         self.transitions.end_last_role(self.turned, left, self.records.clone());
     }
 

@@ -1,6 +1,7 @@
 //! Decides how long repeated searches wait for processes that are inside `exec`, where the kernel shows
 //! no environment. Each gets its own time. One that stays there counts as blocked. On a busy host new
-//! ones come all the time, so only those of the first searches are awaited.
+//! ones come all the time, so only those of the first searches are awaited, and once more those that
+//! a late process may have started.
 
 use std::collections::BTreeMap;
 
@@ -15,15 +16,18 @@ const LEAST_SEARCHES: u32 = 4;
 #[derive(Debug, Clone, Copy)]
 pub(super) struct InExec {
     pub(super) pid: i32,
-    /// It is in bossd's unit, and waits only for a processor.
-    pub(super) is_ours_and_slow: bool,
+    /// It is in bossd's unit.
+    pub(super) is_ours: bool,
+    /// It waits only for a processor.
+    pub(super) is_slow: bool,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Loading {
     /// How long new processes have been awaited; `None` before the first search.
     takes_new: Option<Wait>,
-    awaited: BTreeMap<i32, Wait>,
+    has_begun_again: bool,
+    awaited: BTreeMap<i32, (InExec, Wait)>,
     blocked: Vec<i32>,
 }
 
@@ -55,20 +59,25 @@ impl Loading {
         seen: &[InExec],
         extra: Span,
     ) -> bool {
-        // It may have started others since the last search.
-        if having.iter().any(|pid| self.awaited.contains_key(pid)) {
-            self.takes_new = None;
-        }
-        let takes_new = self.takes_new.get_or_insert(Wait::begin(now)).goes_on(now, EXEC_WITHIN);
         let before = std::mem::take(&mut self.awaited);
-        for InExec { pid, is_ours_and_slow } in seen.iter().copied() {
-            let new = takes_new.then_some(Wait::begin(now));
-            let Some(mut wait) = before.get(&pid).copied().or(new) else { continue };
-            let limit = if is_ours_and_slow { EXEC_WITHIN.plus(extra) } else { EXEC_WITHIN };
-            if wait.goes_on(now, limit) {
-                self.awaited.insert(pid, wait);
+        let has_left = |it: &InExec| it.is_ours && seen.iter().all(|still| still.pid != it.pid);
+        let may_have_children = !having.is_empty() || before.values().any(|(it, _)| has_left(it));
+        let wait = self.takes_new.get_or_insert(Wait::begin(now));
+        let mut takes_new = wait.goes_on(now, EXEC_WITHIN);
+        if !takes_new && may_have_children && !self.has_begun_again {
+            (*wait, takes_new, self.has_begun_again) = (Wait::begin(now), true, true);
+        }
+        for process in seen {
+            let new = takes_new.then_some((*process, Wait::begin(now)));
+            let Some((mut known, mut wait)) = before.get(&process.pid).copied().or(new) else {
+                continue;
+            };
+            known.is_slow |= process.is_slow;
+            let extra = if known.is_ours && known.is_slow { extra } else { Span::ZERO };
+            if wait.goes_on(now, EXEC_WITHIN.plus(extra)) {
+                self.awaited.insert(known.pid, (known, wait));
             } else {
-                self.blocked.push(pid);
+                self.blocked.push(known.pid);
             }
         }
         !self.awaited.is_empty()
@@ -87,14 +96,17 @@ mod tests {
     const EXTRA: Span = Span::from_millis(100);
 
     /// Searches every `step` milliseconds for as long as that is asked for. `host` returns the marked
-    /// processes and those inside `exec` at a time. Returns the last time and the blocked processes.
-    fn run(step: usize, slow: bool, host: fn(i32) -> (Vec<i32>, Vec<i32>)) -> (i32, Vec<i32>) {
+    /// processes and those inside `exec` at a time. These wait for a processor at first. Returns the last
+    /// time and the blocked processes.
+    fn run(step: usize, ours: bool, host: fn(i32) -> (Vec<i32>, Vec<i32>)) -> (i32, Vec<i32>) {
         let mut loading = Loading::default();
         let is_last = |ms: &i32| {
             let now = Moment::default().plus(Span::from_millis(ms.cast_unsigned().into()));
             let (having, seen) = host(*ms);
-            let seen: Vec<_> =
-                seen.into_iter().map(|pid| InExec { pid, is_ours_and_slow: slow }).collect();
+            let seen: Vec<_> = seen
+                .into_iter()
+                .map(|pid| InExec { pid, is_ours: ours, is_slow: *ms == 0 })
+                .collect();
             !loading.see(now, &having, &seen, EXTRA) && having.is_empty()
         };
         let end = (0..10_000).step_by(step).find(is_last).expect("the searches end");
@@ -111,7 +123,8 @@ mod tests {
 
     #[test]
     fn programs_that_a_busy_host_starts_are_not_blocked_and_do_not_prolong_the_searches() {
-        assert_eq!(run(1, true, |ms| (vec![], vec![ms])), (40, vec![]));
+        assert_eq!(run(1, false, |ms| (vec![], vec![ms])), (40, vec![]));
+        assert_eq!(run(1, true, |ms| (vec![], vec![ms])), (80, vec![]));
         assert_eq!(run(1, false, |ms| (vec![], vec![ms / 39])), (78, vec![]));
     }
 
@@ -122,6 +135,8 @@ mod tests {
             100 => (vec![7], vec![]),
             _ => (vec![], vec![8]),
         };
-        assert_eq!(run(1, true, host), (241, vec![8]));
+        assert_eq!(run(1, true, host), (141, vec![8]));
+        // The process ends by itself between two searches.
+        assert_eq!(run(1, true, |ms| (vec![], vec![7 + ms.min(100) / 100])), (140, vec![8]));
     }
 }

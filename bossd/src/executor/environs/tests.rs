@@ -38,7 +38,7 @@ async fn only_processes_with_the_variable_are_found() {
     // Process 5 does not exist.
     let found = environs.search(vec![1, 2, 3, 4, 5]).await;
     assert_eq!(found, ProcessesFound { having: vec![2, 4], loading: false });
-    assert!(environs.unread().is_empty());
+    assert!(environs.held().is_empty());
     let mut environs = Environs::starting(proc.path(), "BOSS_RUN", RUN);
     assert_eq!(environs.search(vec![1, 2, 3, 4]).await.having, [2, 3, 4]);
 }
@@ -73,11 +73,11 @@ async fn a_process_that_blocks_the_search_is_named_and_skipped() {
     let pipe = hold(&proc, 2);
     let mut environs = Environs::new(proc.path(), "BOSS_RUN", Path::new(RUN));
     assert_eq!(environs.search(vec![1, 2, 3]).await.having, [1, 3]);
-    assert_eq!(environs.unread(), [2]);
+    assert_eq!(environs.held(), [2]);
     assert!(!environs.gave_up());
     // The second search skips it.
     assert_eq!(environs.search(vec![1, 2, 3]).await.having, [1, 3]);
-    assert_eq!(environs.unread(), [2]);
+    assert_eq!(environs.held(), [2]);
     let_go(&pipe);
 }
 
@@ -91,7 +91,7 @@ async fn a_search_that_is_only_slow_skips_no_process() {
     let begun = clock::now();
     let found = environs.search(vec![1]).await.having;
     let is_too_slow = begun.elapsed(clock::now()) >= PATIENCE.times(MOST_DELAYS);
-    assert!(found == [1] && environs.unread().is_empty() || is_too_slow, "{environs:?}");
+    assert!(found == [1] && environs.held().is_empty() || is_too_slow, "{environs:?}");
 }
 
 #[tokio::test]
@@ -100,7 +100,7 @@ async fn the_search_gives_up_after_several_processes_that_block() {
     let pipes: Vec<_> = (1..5).map(|pid| hold(&proc, pid)).collect();
     let mut environs = Environs::new(proc.path(), "BOSS_RUN", Path::new(RUN));
     assert_eq!(environs.search(vec![1, 2, 3, 4, 5]).await, ProcessesFound::default());
-    assert_eq!(environs.unread(), [1, 2, 3]);
+    assert_eq!(environs.held(), [1, 2, 3]);
     assert!(environs.gave_up());
     pipes[..3].iter().for_each(|pipe| let_go(pipe));
 }

@@ -24,6 +24,8 @@ pub struct Survivors {
 struct Survivor {
     /// `None` until the first look at the process.
     by_pid: BTreeMap<i32, Option<Watched>>,
+    /// How many searches wait for the environment of each of these processes.
+    unread: BTreeMap<i32, usize>,
     /// The searches that have not ended in time, by their numbers.
     searches: BTreeMap<u64, HeldUp>,
 }
@@ -63,7 +65,8 @@ impl Survivors {
         let (known, now) = (self.lock(), clock::now());
         let lasts = |search: &&HeldUp| search.since.elapsed(now) >= least;
         let hooks = known.searches.values().filter(lasts).map(|search| search.hook);
-        let all: BTreeSet<_> = known.by_pid.keys().copied().chain(hooks).collect();
+        let all: BTreeSet<_> =
+            known.by_pid.keys().chain(known.unread.keys()).copied().chain(hooks).collect();
         all.into_iter().collect()
     }
 
@@ -98,6 +101,18 @@ impl Survivors {
             run_within(PATIENCE, move || survivors.look()).await;
         }
         self.known()
+    }
+
+    /// Counts a process whose environment cannot be read, until [`Self::was_read`] is called.
+    pub fn is_unread(&self, pid: i32) {
+        *self.lock().unread.entry(pid).or_default() += 1;
+    }
+
+    pub fn was_read(&self, pid: i32) {
+        self.lock().unread.retain(|known, searches| {
+            *searches -= usize::from(*known == pid);
+            *searches > 0
+        });
     }
 
     /// A search for the processes of this hook has not ended in time.

@@ -20,6 +20,7 @@ use super::tasks::TasksEnding;
 use super::{Outcome, Transitions};
 use crate::clock;
 use crate::config::TaskTime;
+use crate::executor::leftovers::Leftovers;
 use crate::executor::record::records::Records;
 use crate::executor::runner::survivors::Survivors;
 use crate::executor::runner::tree::orphans::TasksOf;
@@ -198,7 +199,7 @@ impl Transitions {
     pub(in crate::executor) fn end_last_role(
         &mut self,
         now: Moment,
-        left: &[i32],
+        left: Leftovers,
         records: Records,
     ) {
         let last = self.role.hooks.load(&self.config, records);
@@ -209,7 +210,7 @@ impl Transitions {
         let tasks = EndingTasks::Running;
         self.role.ending = Some(EndingRole { epoch: last.unwrap_or_default(), until, tasks });
         let survivors = self.tasks.worker.survivors_of_roles().clone();
-        survivors.add(left);
+        left.count_among(&survivors);
         let outcomes = self.outcomes.clone();
         spawn_local(async move { tell_end(&survivors, &outcomes).await });
     }

@@ -14,7 +14,7 @@ use tracing::{info, warn};
 
 use super::handle::{WorkerOrders, WorkerProcess};
 use super::messages::{FromWorker, ToWorker};
-use super::orphans::{end_orphans, end_trees};
+use super::orphans::{await_unread, end_orphans, end_trees};
 use super::store_program::PROGRAM;
 use super::{MARK, Rest, pause};
 use crate::clock;
@@ -316,31 +316,35 @@ async fn end_programs(
         tokio::task::spawn_blocking(move || orphans(&spared)).await.unwrap_or_default()
     };
     let below = end_trees(worker, &find, &spared).await;
-    let mut left = end_orphans(Environs::of(MARK, &worker.to_string()), find).await;
+    let mut environs = Environs::of(MARK, &worker.to_string());
+    let mut left = end_orphans(&mut environs, find).await;
     // Nothing tells whether these belong to a task, if there was any.
-    let unmarked: Vec<_> = below.into_iter().filter(|pid| !left.marked.contains(pid)).collect();
+    let unmarked: Vec<_> = below.into_iter().filter(|pid| !left.contains(pid)).collect();
     for (_, survivors) in survivors.iter().filter(|_| was_exclusive) {
         survivors.add(&unmarked);
+        for pid in environs.unread() {
+            await_unread(pid, &environs, survivors);
+        }
     }
-    left.marked.extend(unmarked);
-    if left.marked.is_empty() {
+    left.extend(unmarked);
+    if left.is_empty() {
         return;
     }
     warn!(
         message_id = journal::WORKER_ENDED,
-        "processes {:?} of checks or tasks have survived SIGKILL (see ps -l)", left.marked
+        "processes {:?} of checks or tasks have survived SIGKILL (see ps -l)", left
     );
     // A demote must wait for the tasks of the boss, and the end of a role for those of the role.
     for (whose, survivors) in survivors {
         let mut environs = whose.search();
-        survivors.add(&environs.search(left.marked.clone()).await.having);
-        survivors.add(&environs.unread());
+        survivors.add(&environs.search(left.clone()).await.having);
+        survivors.add(environs.held());
     }
     // All of them belong to no hook, and no search may take them for one.
     let spare = |pid: &i32| spared.spare(pid.cast_unsigned());
-    let guards: Vec<SparedGuard> = left.marked.iter().map(spare).collect();
+    let guards: Vec<SparedGuard> = left.iter().map(spare).collect();
     spawn_local(async move {
-        for pid in left.marked {
+        for pid in left {
             let Some(process) = Watched::find(pid).await else { continue };
             while process.may_live().await {
                 pause(BETWEEN_LOOKS).await;

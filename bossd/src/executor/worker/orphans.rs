@@ -5,22 +5,14 @@ use election::Span;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, getsid};
 use tokio::runtime::Handle;
-use tokio::task::spawn_blocking;
+use tokio::task::{spawn_blocking, spawn_local};
 
 use super::{MARK, pause};
 use crate::clock;
 use crate::executor::environs::{Environs, ProcessesFound};
+use crate::executor::runner::survivors::Survivors;
 use crate::executor::runner::tree::Spared;
 use crate::executor::runner::tree::orphans::ProgramTree;
-
-/// The processes that could not be ended.
-#[derive(Debug)]
-pub(in crate::executor) struct RemainingOrphans {
-    /// They have the variable, and have survived SIGKILL.
-    pub(in crate::executor) marked: Vec<i32>,
-    /// The kernel does not show their environment.
-    pub(in crate::executor) unknown: Vec<i32>,
-}
 
 /// Kills the orphans that come from this worker, which has ended, with everything below them. They have
 /// its variable or its session. `find` returns the present orphans. Returns the processes that have
@@ -43,21 +35,41 @@ pub(super) async fn end_trees(
         if roots.is_empty() {
             break;
         }
-        let (spared, runtime) = (spared.clone(), Handle::current());
-        // The walk through /proc can wait for the kernel.
-        let kill = move || runtime.block_on(ProgramTree::of_orphans(&roots).kill(&spared));
-        left = spawn_blocking(kill).await.unwrap_or_default();
+        left = kill_trees(roots, spared.clone()).await;
     }
     left
 }
 
-/// Kills all orphans that this search finds. `find` returns the present orphans.
+/// Kills all orphans that this search finds. `find` returns the present orphans. Returns those that have
+/// survived SIGKILL. The search knows those that it could not read.
 pub(in crate::executor) async fn end_orphans(
-    mut environs: Environs,
+    environs: &mut Environs,
     find: impl AsyncFn() -> Vec<i32>,
-) -> RemainingOrphans {
-    let marked = kill_found(async || environs.search(find().await).await).await;
-    RemainingOrphans { marked, unknown: environs.unread() }
+) -> Vec<i32> {
+    kill_found(async || environs.search(find().await).await).await
+}
+
+/// Counts a process among the `survivors` for as long as it cannot be read. Then a local task kills it if
+/// it is one that the `search` looks for, and forgets it otherwise.
+pub(in crate::executor) fn await_unread(pid: i32, search: &Environs, survivors: &Survivors) {
+    let (read, survivors) = (search.read_patiently(pid), survivors.clone());
+    survivors.is_unread(pid);
+    spawn_local(async move {
+        match spawn_blocking(read).await {
+            Ok(true) => survivors.add(&kill_trees(vec![pid], Spared::default()).await),
+            Ok(false) => {}
+            Err(_) => survivors.add(&[pid]),
+        }
+        survivors.was_read(pid);
+    });
+}
+
+/// Kills these processes with everything below them. Returns what has survived SIGKILL.
+async fn kill_trees(roots: Vec<i32>, spared: Spared) -> Vec<i32> {
+    let runtime = Handle::current();
+    // The walk through /proc can wait for the kernel.
+    let kill = move || runtime.block_on(ProgramTree::of_orphans(&roots).kill(&spared));
+    spawn_blocking(kill).await.unwrap_or_default()
 }
 
 /// Kills what each `search` finds, until one finds nothing and awaits no process. Returns the processes
@@ -90,54 +102,4 @@ const LEAST_WALKS: u32 = 3;
 const BETWEEN_WALKS: Span = Span::from_millis(1);
 
 #[cfg(test)]
-mod tests {
-    use std::cell::{Cell, RefCell};
-    use std::fs;
-    use std::os::unix::process::ExitStatusExt;
-    use std::path::Path;
-    use std::process::Command;
-
-    use super::*;
-
-    /// Imitates /proc with a process that is inside `exec`, in this state.
-    fn inside_exec(pid: i32, state: &str) -> tempfile::TempDir {
-        let proc = tempfile::tempdir().expect("a directory");
-        let own = proc.path().join(pid.to_string());
-        fs::create_dir(&own).expect("a directory");
-        fs::write(own.join("environ"), "").expect("written");
-        fs::write(own.join("stat"), format!("{pid} (sh) {state}")).expect("written");
-        std::os::unix::fs::symlink("/bin/sh", own.join("exe")).expect("a link");
-        proc
-    }
-
-    #[tokio::test]
-    async fn a_process_that_stays_inside_exec_is_named() {
-        let proc = inside_exec(i32::MAX, "D");
-        let environs = Environs::new(proc.path(), MARK, Path::new("7"));
-        let left = end_orphans(environs, async || vec![i32::MAX]).await;
-        assert_eq!((left.marked, left.unknown), (vec![], vec![i32::MAX]));
-    }
-
-    #[tokio::test]
-    async fn a_process_that_waits_for_a_processor_inside_exec_is_awaited_and_killed() {
-        let child = RefCell::new(Command::new("sleep").arg("60").spawn().expect("sleep"));
-        let pid = child.borrow().id().cast_signed();
-        let (proc, begun) = (inside_exec(pid, "R"), clock::now());
-        let is_overdue = Cell::new(false);
-        let find = async || {
-            // One more search sees it inside `exec` when the time for the kills is over.
-            if is_overdue.replace(begun.elapsed(clock::now()) > KILL_WITHIN.times(2)) {
-                let environment = proc.path().join(format!("{pid}/environ"));
-                fs::write(environment, format!("{MARK}=7\0")).expect("written");
-            }
-            let has_ended = child.borrow_mut().try_wait().expect("our child").is_some();
-            if has_ended { Vec::new() } else { vec![pid] }
-        };
-        let left = end_orphans(Environs::new(proc.path(), MARK, Path::new("7")), find).await;
-        assert!(left.unknown.is_empty(), "{left:?}");
-        // Without a kill, this signal ends it.
-        let _ = kill(Pid::from_raw(pid), Signal::SIGTERM);
-        let end = child.borrow_mut().wait().expect("our child");
-        assert_eq!(end.signal(), Some(Signal::SIGKILL as i32));
-    }
-}
+mod tests;

@@ -300,11 +300,12 @@ async fn end_left(
 ) -> Vec<i32> {
     forget_ended();
     let (mark, value) = &program.mark;
-    let found = end_orphans(Environs::of(mark, value), async || orphans(spared)).await;
+    let mut environs = Environs::of(mark, value);
+    let marked = end_orphans(&mut environs, async || orphans(spared)).await;
     let spare = |pid: i32| hold(pid, spared.spare(pid.cast_unsigned()));
-    let mut left: Vec<i32> = found.marked.into_iter().filter_map(spare).collect();
+    let mut left: Vec<i32> = marked.into_iter().filter_map(spare).collect();
     left.extend(survivor.and_then(|(pid, guard)| hold(pid.cast_signed(), guard)));
-    for pid in found.unknown {
+    for &pid in environs.held() {
         // A demote must not fail because a check hangs on a disk.
         if is_of_no_task(pid, program, group) {
             spare(pid);

@@ -118,6 +118,8 @@ pub async fn kill_worker(whose: TasksOf, worker: Option<u32>, spared: &Spared) -
         loop {
             let found = environs.search(orphans.clone()).await;
             left.extend(found.having);
+            // Nothing tells whether these belong to such a task.
+            left.extend(environs.in_exec());
             left = ProgramTree::of_orphans(&left).kill(spared).await;
             if !found.loading {
                 return left;
@@ -132,7 +134,7 @@ pub async fn kill_worker(whose: TasksOf, worker: Option<u32>, spared: &Spared) -
         left = left_of(whose, left, worker.pid).await;
     }
     // The kernel holds these orphans, and does not tell which process has started them.
-    left.extend(environs.unread());
+    left.extend(environs.held());
     left
 }
 
@@ -145,7 +147,7 @@ async fn left_of(whose: TasksOf, mut left: Vec<i32>, worker: i32) -> Vec<i32> {
     }
     let mut tasks = whose.search();
     let mut may_act = tasks.search(left.clone()).await.having;
-    may_act.extend(tasks.unread());
+    may_act.extend(tasks.held());
     let worker = worker.to_string();
     let mut all = Environs::of(MARK, &worker);
     let known = all.search(left.clone()).await.having;

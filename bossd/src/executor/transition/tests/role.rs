@@ -1,6 +1,7 @@
 //! Tests of the role of this node: when it ends, and what its hooks are told.
 
 use super::*;
+use crate::executor::leftovers::Leftovers;
 use crate::executor::record::records::Records;
 use crate::ipc::RoleOrder;
 
@@ -134,14 +135,14 @@ fn after_a_crash_the_hooks_are_told_that_the_last_role_is_over() {
         let bench = Bench::new();
         bench.hook("10-a", TELLS);
         let mut queue = Queue::new(bench);
-        queue.transitions.end_last_role(clock::now(), &[], records.clone());
+        queue.transitions.end_last_role(clock::now(), Leftovers::default(), records.clone());
         assert_eq!(queue.transitions.active_role(), None, "there was none");
         queue.takes(5, later());
         assert!(matches!(queue.next().await, Some(Outcome::Notified)));
         records.ask(|| ()).await.expect("written");
 
         let mut queue = Queue::new(queue.bench);
-        queue.transitions.end_last_role(clock::now(), &[], records.clone());
+        queue.transitions.end_last_role(clock::now(), Leftovers::default(), records.clone());
         assert_eq!(queue.transitions.active_role(), Some(5));
         let outcome = queue.outcomes.recv().await.expect("we hold a sender");
         assert!(queue.transitions.finished(outcome).is_none(), "its tasks have ended");

@@ -37,7 +37,7 @@ async fn end_among(
         let mut environs = Environs::of(mark, name);
         let known = environs.search(found.clone()).await.having;
         // Each search would wait for them again.
-        unread.extend(environs.unread());
+        unread.extend(environs.held());
         found.retain(|pid| !known.contains(pid) && !unread.contains(pid));
     }
     found.append(&mut unread);
