@@ -9,7 +9,7 @@
 //!
 //! - [`choice`] says to which members an observer attaches, and [`wire`] what both sides say
 //! - [`relay`] serves the observers of a member on its own thread, from [`news`], and [`attached`] lists
-//!   them
+//!   them, except those in which `silence` finds no life
 //! - [`follow`] is the side of the observer
 // Servers outside of the election decide what is handled here. A panic would end the elector.
 #![cfg_attr(
@@ -23,6 +23,7 @@ pub mod follow;
 pub mod news;
 pub mod relay;
 pub mod security;
+mod silence;
 pub mod wire;
 
 #[cfg(test)]

@@ -23,11 +23,11 @@ use super::Own;
 use super::attached::{Attached, may_have};
 use super::news::{Bulletin, Editor};
 use super::security;
+use super::silence::Silence;
 use super::wire::{self, AttachRequest, End, MOST_FROM_OBSERVER, kind};
 use crate::config::{Attach, NodeConfig};
 use crate::elector::allowance::Allowance;
 use crate::elector::http;
-use crate::elector::peers::Frame;
 use crate::elector::peers::hello::{self, Hello};
 use crate::elector::seed;
 use crate::{clock, journal, sys};
@@ -294,7 +294,7 @@ async fn tell(
     let mut bulletins = office.bulletins.subscribe();
     let mut removed = office.removed.subscribe();
     let (mut told, mut arrived, mut bytes) = (None, Vec::new(), [0_u8; 256]);
-    let mut end = None;
+    let (mut end, mut silence) = (None, Silence::default());
     loop {
         // After each of these ends, the next introduction gets the reason.
         let is_last = {
@@ -315,6 +315,9 @@ async fn tell(
             // The last bulletin names the voters that remain.
             return Ok(());
         }
+        if silence.is_too_long(clock::now()) {
+            return Err(End::Silent);
+        }
         if !Arc::ptr_eq(ids, &office.ids()) {
             // Not all at once: an observer should keep its other connection meanwhile.
             let later = Span::from_nanos(seed() % RENEWS_WITHIN.as_nanos());
@@ -332,7 +335,12 @@ async fn tell(
                 }
                 arrived.extend(bytes.iter().take(length));
                 while let Some(frame) = wire::next(&mut arrived, MOST_FROM_OBSERVER)? {
-                    take(&frame, name, connection, office)?;
+                    match frame.kind {
+                        kind::ALIVE => silence.heard(clock::now()),
+                        kind::REPORT => office.attached.set(name, connection, Some(wire::body(&frame)?)),
+                        // Later versions may send other kinds.
+                        _ => {}
+                    }
                 }
             }
         }
@@ -344,14 +352,6 @@ async fn send(stream: &mut TlsStream<TcpStream>, frames: Vec<Arc<[u8]>>) -> Resu
         stream.write_all(&frame).await?;
     }
     Ok(stream.flush().await?)
-}
-
-/// Handles a frame of an observer. Later versions may send other kinds.
-fn take(frame: &Frame, name: &str, connection: u64, office: &Office) -> Result<(), End> {
-    if frame.kind == kind::REPORT {
-        office.attached.set(name, connection, Some(wire::body(frame)?));
-    }
-    Ok(())
 }
 
 impl Office {

@@ -1,6 +1,6 @@
 //! What an observer and a member say to each other. The frames have the form of those between members.
 //! The observer introduces itself with [`AttachRequest`]. From then on the member sends news, and the
-//! observer a [`Report`] when it has changed.
+//! observer a [`Report`] when it has changed. Both send signs of life.
 
 use std::io;
 use std::net::SocketAddr;
@@ -33,7 +33,7 @@ pub mod kind {
     pub const PRESENCE: u16 = 86;
     /// A message of an operator. The body is the same between members.
     pub const SAID: u16 = 87;
-    /// A sign of life without a body.
+    /// A sign of life of either side, without a body.
     pub const ALIVE: u16 = 88;
     /// What the observer says about itself: a [`Report`](super::Report).
     pub const REPORT: u16 = 89;

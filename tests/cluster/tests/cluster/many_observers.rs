@@ -9,6 +9,7 @@ use control::message::Say;
 use control::model::{Level, Status};
 use harness::observers::without;
 use harness::{Bed, Seen, http, observers, until};
+use nix::sys::signal::{Signal, kill};
 
 use crate::hooks_under_fire::{ctl, wrote};
 use crate::reloading::reload;
@@ -329,4 +330,27 @@ fn the_members_show_a_check_that_fails_on_an_observer_and_then_that_it_is_gone()
     says(&mut bed, 0, "that the observer is gone", |status| !status.observers.gone.is_empty());
     let (_, said) = ctl(&bed, 0, &["member", "list", "--trouble"]);
     assert!(said.contains("gone since ") && said.contains(" UTC: web-1"), "{said}");
+}
+
+#[test]
+fn a_frozen_observer_is_gone_until_it_continues_and_an_idle_one_stays() {
+    let mut bed = Bed::prepare_at(&quick(&["alpha", "web-1", "web-2"]), &observers::places(3));
+    attach(&bed);
+    bed.start_all().expect("started");
+    let boss = bed.boss();
+    says(&mut bed, 0, "both are attached", |status| status.observers.attached == 2);
+    let frozen = bed.node(1).processes();
+    let signal = |signal| frozen.iter().for_each(|pid| kill(*pid, signal).expect("our process"));
+    signal(Signal::SIGSTOP);
+    // This takes longer than the usual limit of a wait.
+    bed.until_worked("it is gone", |seen| {
+        let known = &seen[0].status()?.observers;
+        assert!(known.names.iter().any(|name| name == "web-2"), "{known:?}");
+        known.gone.iter().any(|observer| observer.name == "web-1").then_some(())
+    });
+    signal(Signal::SIGCONT);
+    says(&mut bed, 0, "it is back", |status| {
+        status.observers.attached == 2 && status.observers.gone.is_empty()
+    });
+    bed.judge(Some(&boss));
 }

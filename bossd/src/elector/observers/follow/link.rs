@@ -12,13 +12,14 @@ use rustls_pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncWrite, split};
 use tokio::net::TcpStream;
 use tokio::sync::{mpsc, watch};
-use tokio::time::timeout;
+use tokio::time::{MissedTickBehavior, interval, timeout};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
 use super::places::Ending;
 use crate::elector::look_ups::LookUps;
 use crate::elector::observers::news::ALIVE;
+use crate::elector::observers::silence::OBSERVER_ALIVE;
 use crate::elector::observers::wire::{self, AttachRequest, End, Report, kind};
 use crate::elector::observers::{Own, security};
 use crate::elector::peers::hello::{self, Hello};
@@ -119,16 +120,24 @@ impl Link {
         }
     }
 
-    /// Sends each new report until the follower ends.
+    /// Sends each new report, and signs of life, until the follower ends.
     async fn send_reports(&self, stream: &mut (impl AsyncWrite + Unpin)) -> Result<(), End> {
         let mut reports = self.report.clone();
         // It may have changed since the introduction.
         reports.mark_changed();
-        while reports.changed().await.is_ok() {
-            let report = reports.borrow_and_update().clone();
-            wire::write(stream, &wire::frame(kind::REPORT, &report)).await?;
+        let mut signs = interval(Duration::from_nanos(OBSERVER_ALIVE.as_nanos()));
+        signs.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        loop {
+            let frame = tokio::select! {
+                biased;
+                _ = signs.tick() => Frame::new(kind::ALIVE, Vec::new()),
+                changed = reports.changed() => match changed {
+                    Ok(()) => wire::frame(kind::REPORT, &reports.borrow_and_update().clone()),
+                    Err(_) => return Ok(()),
+                },
+            };
+            wire::write(stream, &frame).await?;
         }
-        Ok(())
     }
 
     async fn tell(&self, heard: Heard) {
