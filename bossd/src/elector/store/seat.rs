@@ -10,6 +10,9 @@ use super::trial::WriteTrial;
 use crate::clock;
 use crate::elector::view::store_status::StoreFacts;
 
+const MISSING: &str = "its record is missing: was it deleted? The boss makes a new one when both \
+                       servers have been connected for some seconds";
+
 pub(super) struct Seat {
     pub(super) number: u64,
     store: NodeId,
@@ -20,6 +23,8 @@ pub(super) struct Seat {
     pub(super) trial: WriteTrial,
     /// The last answer showed no record that has a vote.
     pub(super) is_unborn: bool,
+    /// The last answer showed no record at all, although the cluster knows one.
+    is_missing: bool,
     /// Since when each report has had a trouble, in seconds since 1970.
     failing_since_s: Option<u64>,
     told: LoggedState,
@@ -35,6 +40,7 @@ impl Seat {
             fitness: Fitness::new(),
             trial: WriteTrial::default(),
             is_unborn: false,
+            is_missing: false,
             failing_since_s: None,
             told: LoggedState::default(),
         }
@@ -49,7 +55,7 @@ impl Seat {
         let now = clock::now();
         match result {
             StoreResult::Answer(id, answer) => {
-                self.look_at(&answer);
+                self.look_at(node, &answer);
                 if let Some(proxy) = &mut self.proxy {
                     proxy.handle_answer(now, node, id, answer);
                 }
@@ -91,7 +97,7 @@ impl Seat {
     }
 
     /// M8: learns whether there is a record with a vote. Its cluster state must not be replaced.
-    fn look_at(&mut self, answer: &StoreAnswer) {
+    fn look_at(&mut self, node: &Node, answer: &StoreAnswer) {
         self.is_unborn = match answer {
             StoreAnswer::Missing | StoreAnswer::Strange { tag: Some(_), .. } => true,
             StoreAnswer::Found { record, .. } => {
@@ -100,6 +106,8 @@ impl Seat {
             StoreAnswer::Strange { tag: None, .. } | StoreAnswer::Swapped { .. } => false,
             StoreAnswer::Changed | StoreAnswer::Failed { .. } => return,
         };
+        let has_lived = || node.state().members.find(&self.store)?.incarnation;
+        self.is_missing = matches!(answer, StoreAnswer::Missing) && has_lived().is_some();
     }
 
     /// Returns what the status shows. `trouble` is what an operator has to correct first.
@@ -109,7 +117,8 @@ impl Seat {
         // A leader that uses the record writes it all the time.
         let refused = self.trial.trouble().filter(|_| !view.leads_by_it).map(str::to_owned);
         let cannot_write = refused.is_some();
-        view.trouble = trouble.or(view.trouble).or(refused).or_else(unknown);
+        let missing = || self.is_missing.then(|| MISSING.to_owned());
+        view.trouble = trouble.or(view.trouble).or(refused).or_else(unknown).or_else(missing);
         let unfit = self.fitness.unfit();
         let (checked_s, typical) = (self.fitness.checked_s(), self.fitness.typical());
         let since = |_| self.failing_since_s.unwrap_or_else(clock::wall_s);

@@ -321,7 +321,13 @@ fn a_deleted_record_gets_a_new_life_by_itself() {
     let before = life(&bed, boss.index);
     stop_all(&mut bed);
     store.delete("web");
-    bed.start_all().expect("started");
+    bed.start_node(boss.index).expect("started");
+    bed.until("the cause", |seen| {
+        let reasons = seen[boss.index].status()?.posture.reasons.join("\n");
+        reasons.contains("its record is missing: was it deleted?").then_some(())
+    });
+    bed.logged(boss.index, "its record is missing");
+    bed.start_node(1 - boss.index).expect("started");
     bed.until("another life of the record", |seen| {
         let now = tie(seen[0].status()?)?.incarnation.clone();
         (now.is_some() && now != before).then_some(())
