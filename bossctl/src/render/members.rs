@@ -66,7 +66,8 @@ fn problems(status: &Status, members: &[&Member], page: &mut Page) {
             let said = check.said.as_ref().map(|said| format!(": {said}")).unwrap_or_default();
             format!("check {} fails{said}", check.name)
         });
-        let all: Vec<_> = away.into_iter().chain(failing).chain(super::notes(member)).collect();
+        let mut all: Vec<_> = away.into_iter().chain(failing).chain(super::notes(member)).collect();
+        all.extend(member.alarm.iter().map(|alarm| alarm.text.clone()));
         let text = format!("{} ({}): {}", member.name, kind(member.kind), all.join("; "));
         page.wrapped("", 2, &text);
     }

@@ -57,6 +57,7 @@ impl Selection<'_> {
 /// Returns whether this member has a problem that an operator should look at.
 pub(crate) fn has_trouble(member: &Member) -> bool {
     !member.connected
+        || member.alarm.is_some()
         || member.vote_lost.is_some()
         || member.hooks_ok == Some(false)
         || member.held_off.as_ref().is_some_and(|held_off| !held_off.only_if_lost)

@@ -17,7 +17,7 @@ use election::{Moment, Span};
 
 use crate::elector::observers::follow::DETACHED;
 
-pub use alarms::{not_ready, of_lost, still_active};
+pub use alarms::{add_to_members, not_ready, of_lost, still_active};
 pub use certificate::{CertificateEnd, EXPIRES_SOON_DAYS, ends};
 pub(super) use store_findings::{denies_store, has_store_vote};
 pub use this_node::{of_this_node, slow_demote};

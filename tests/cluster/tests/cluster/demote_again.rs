@@ -9,7 +9,7 @@ use control::model::{Level, Status};
 use harness::{Acting, Bed, Seen, boot_ns, bossd, plan, until};
 use nix::sys::signal::{Signal, kill};
 
-use crate::hooks_under_fire::{JOB, does, jobs, wrote};
+use crate::hooks_under_fire::{JOB, ctl, does, jobs, wrote};
 use crate::steps::with_long_window;
 use crate::{three, with_script};
 
@@ -170,6 +170,13 @@ fn a_demote_that_fails_after_the_death_of_its_bossd_is_tried_again() {
     // The first clean-up has failed.
     bed.logged(boss.index, "--clean-up --by-hand");
     others_are_alarmed(&mut bed, &boss, true);
+    let other = (boss.index + 1) % 3;
+    until("its row among the members in trouble", || {
+        let (_, text) = ctl(&bed, other, &["member", "list", "--trouble"]);
+        let words = text.split_whitespace().collect::<Vec<_>>().join(" ");
+        let is_listed = words.contains(&format!("{} (voter): ", boss.name));
+        (is_listed && words.contains("may still be active")).then_some(())
+    });
     cut(&bed, boss.index, false);
     bed.gone(boss.index);
     let after = bed.boss_after(&boss);

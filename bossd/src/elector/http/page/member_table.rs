@@ -3,8 +3,8 @@
 use std::borrow::Borrow;
 
 use control::model::{
-    AttachedAt, Check, CheckState, Drained, HeldOff, Kind, Member, MemberRole, Observers, Phase,
-    Presence, Status,
+    AttachedAt, Check, CheckState, Drained, HeldOff, Kind, Level, Member, MemberRole, Observers,
+    Phase, Presence, Status,
 };
 
 use super::causes::presence;
@@ -182,6 +182,7 @@ fn has_failing_check(member: &Member) -> bool {
 /// Returns whether something on this voter keeps it from taking over.
 fn is_hindered(member: &Member) -> bool {
     member.drained.is_some()
+        || member.alarm.as_ref().is_some_and(|alarm| alarm.level == Level::Unsafe)
         || member.held_off.as_ref().is_some_and(|held_off| !held_off.only_if_lost)
         || member.hooks_ok == Some(false)
         || member.vote_lost.is_some()

@@ -112,6 +112,7 @@ impl Background {
             let others = self.told_troubles.iter().filter(|(name, _)| name != snapshot.me.as_str());
             status.alarms.extend(others.map(|(_, alarm)| alarm.shown()));
         }
+        posture::add_to_members(&mut status);
         status.posture = posture::judge(&status);
         if let Some(alarm) = self.worse_verdict(&status) {
             status.alarms.push(alarm);

@@ -1,7 +1,7 @@
 //! Finds what a member reports about itself among the alarms of a status. Each alarm begins with the
 //! name of its member.
 
-use control::model::{Boss, Level, Phase, Status};
+use control::model::{Alarm, Boss, Level, Phase, Status};
 
 /// Returns the beginning of the alarms of a lost member. What it last reported follows.
 pub fn of_lost(name: &str) -> String {
@@ -14,6 +14,18 @@ pub fn still_active<'s>(status: &'s Status, name: &str) -> Option<&'s str> {
     let acts = |boss: &Boss| boss.node == name && boss.phase == Phase::Boss;
     let acts = status.boss.as_ref().is_some_and(acts);
     of_member(status, name, Level::Unsafe).filter(|_| !acts)
+}
+
+/// Gives each member the worst alarm that it reports.
+pub fn add_to_members(status: &mut Status) {
+    if status.alarms.is_empty() {
+        return;
+    }
+    for at in 0..status.members.len() {
+        let name = &status.members[at].name;
+        let of = |level| Some(Alarm { level, text: of_member(status, name, level)?.to_owned() });
+        status.members[at].alarm = of(Level::Unsafe).or_else(|| of(Level::Degraded));
+    }
 }
 
 /// Returns why this member is not ready to be promoted.

@@ -124,6 +124,7 @@ impl Background {
                 ending: given.ending,
             }),
             store: None,
+            alarm: None,
         };
         if member.address.is_store() {
             store_status::complete(&mut shown, self.store.as_ref(), snapshot);
