@@ -115,8 +115,7 @@ impl Environs {
             pids.drain(..=at);
         }
         self.gave_up |= self.held.len() >= MOST_HELD && !pids.is_empty();
-        let extra = PATIENCE.times(self.delays_left);
-        let loading = self.loading.see(clock::now(), &having, &in_exec, extra);
+        let loading = self.loading.see(clock::now(), &having, &in_exec);
         ProcessesFound { having, loading }
     }
 
@@ -133,6 +132,11 @@ impl Environs {
     /// Returns the processes that have stayed inside `exec` during repeated searches.
     pub(super) fn in_exec(&self) -> &[i32] {
         self.loading.blocked()
+    }
+
+    /// Returns processes that count as survivors in the place of those that were not searched at all.
+    pub(super) fn in_place_of_unsearched(&self) -> &[i32] {
+        if self.gave_up { &self.held } else { &[] }
     }
 
     /// Returns both kinds of processes that could not be read.

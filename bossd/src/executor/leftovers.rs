@@ -86,10 +86,7 @@ pub(super) async fn end(run_directory: &Path, scope: LeftoverScope) -> Leftovers
         let what = "it is unknown whether a hook of the last run has started them";
         warn!("processes {others:?} of other units are blocked in the kernel (see ps -l): {what}");
     }
-    if environs.gave_up() {
-        // They stand for the processes that were not searched.
-        survived.extend(environs.held());
-    }
+    survived.extend(environs.in_place_of_unsearched());
     Leftovers { survived, unread: Some((environs, ours)) }
 }
 
@@ -97,9 +94,13 @@ pub(super) async fn end(run_directory: &Path, scope: LeftoverScope) -> Leftovers
 /// The conditions of [`end`] apply. Processes that cannot be read count only if this node `had_role`.
 pub(super) async fn end_tasks_of_role(run_directory: &Path, had_role: bool) -> Leftovers {
     let mut environs = Environs::new(Path::new(PROC), OF_ROLE, run_directory).in_a_hurry();
-    let survived = end_orphans(&mut environs, async || suspects().collect()).await;
+    let mut survived = end_orphans(&mut environs, async || suspects().collect()).await;
+    if !had_role {
+        return Leftovers { survived, unread: None };
+    }
+    survived.extend(environs.in_place_of_unsearched());
     let mut ours = environs.unread();
-    ours.retain(|pid| had_role && cgroup::is_where_we_are(*pid));
+    ours.retain(|pid| cgroup::is_where_we_are(*pid));
     Leftovers { survived, unread: Some((environs, ours)) }
 }
 

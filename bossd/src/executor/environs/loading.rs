@@ -1,6 +1,6 @@
 //! Decides how long repeated searches wait for processes that are inside `exec`, where the kernel shows
 //! no environment. Each gets its own time. One that stays there counts as blocked. On a busy host new
-//! ones come all the time, so only those of the first searches are awaited, and once more those that
+//! ones come all the time, so only those of the first searches are awaited, and those that
 //! a late process may have started.
 
 use std::collections::BTreeMap;
@@ -9,6 +9,8 @@ use election::{Moment, Span};
 
 /// `exec` takes this long only if it waits for a disk or a processor.
 const EXEC_WITHIN: Span = Span::from_millis(40);
+/// The same for a process of bossd's unit that was seen to wait for a processor.
+const SLOW_EXEC_WITHIN: Span = Span::from_millis(140);
 /// Even without time left, because the whole host may have stood still.
 const LEAST_SEARCHES: u32 = 4;
 
@@ -50,18 +52,14 @@ impl Wait {
 }
 
 impl Loading {
-    /// Takes the result of a search, and returns whether another one must follow. A slow process of
-    /// bossd's unit gets the `extra` time.
-    pub(super) fn see(
-        &mut self,
-        now: Moment,
-        having: &[i32],
-        seen: &[InExec],
-        extra: Span,
-    ) -> bool {
+    /// Takes the result of a search, and returns whether another one must follow.
+    pub(super) fn see(&mut self, now: Moment, having: &[i32], seen: &[InExec]) -> bool {
         let before = std::mem::take(&mut self.awaited);
         let has_left = |it: &InExec| it.is_ours && seen.iter().all(|still| still.pid != it.pid);
         let may_have_children = !having.is_empty() || before.values().any(|(it, _)| has_left(it));
+        if having.iter().any(|pid| before.contains_key(pid)) {
+            self.takes_new = None;
+        }
         let wait = self.takes_new.get_or_insert(Wait::begin(now));
         let mut takes_new = wait.goes_on(now, EXEC_WITHIN);
         if !takes_new && may_have_children && !self.has_begun_again {
@@ -73,8 +71,8 @@ impl Loading {
                 continue;
             };
             known.is_slow |= process.is_slow;
-            let extra = if known.is_ours && known.is_slow { extra } else { Span::ZERO };
-            if wait.goes_on(now, EXEC_WITHIN.plus(extra)) {
+            let limit = if known.is_ours && known.is_slow { SLOW_EXEC_WITHIN } else { EXEC_WITHIN };
+            if wait.goes_on(now, limit) {
                 self.awaited.insert(known.pid, (known, wait));
             } else {
                 self.blocked.push(known.pid);
@@ -93,8 +91,6 @@ impl Loading {
 mod tests {
     use super::*;
 
-    const EXTRA: Span = Span::from_millis(100);
-
     /// Searches every `step` milliseconds for as long as that is asked for. `host` returns the marked
     /// processes and those inside `exec` at a time. These wait for a processor at first. Returns the last
     /// time and the blocked processes.
@@ -107,7 +103,7 @@ mod tests {
                 .into_iter()
                 .map(|pid| InExec { pid, is_ours: ours, is_slow: *ms == 0 })
                 .collect();
-            !loading.see(now, &having, &seen, EXTRA) && having.is_empty()
+            !loading.see(now, &having, &seen) && having.is_empty()
         };
         let end = (0..10_000).step_by(step).find(is_last).expect("the searches end");
         (end, loading.blocked)
@@ -138,5 +134,13 @@ mod tests {
         assert_eq!(run(1, true, host), (141, vec![8]));
         // The process ends by itself between two searches.
         assert_eq!(run(1, true, |ms| (vec![], vec![7 + ms.min(100) / 100])), (140, vec![8]));
+        // Another process has died slowly before.
+        let host = |ms| match ms {
+            ..45 => (vec![6], vec![7]),
+            45..100 => (vec![], vec![7]),
+            100 => (vec![7], vec![]),
+            _ => (vec![], vec![8]),
+        };
+        assert_eq!(run(1, true, host), (141, vec![8]));
     }
 }

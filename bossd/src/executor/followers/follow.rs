@@ -248,8 +248,8 @@ const NO_LIMIT: Duration = Duration::from_secs(3600);
 /// The time to report what is left.
 const TO_TELL: Duration = Duration::from_millis(30);
 pub(super) const MOST_TO_TELL: Duration = Duration::from_millis(500);
-/// The time that a planned stop reserves to check its result.
-const TO_LOOK: Duration = Duration::from_millis(200);
+/// The time that a planned stop reserves to check its result, with up to two calls.
+const TO_LOOK: Duration = Duration::from_millis(400);
 /// Short compared to the time that systemd needs to notice the end of a process.
 const BETWEEN_LOOKS: Duration = Duration::from_millis(5);
 /// A process that ends by itself needs seconds.

@@ -24,8 +24,8 @@ pub struct Survivors {
 struct Survivor {
     /// `None` until the first look at the process.
     by_pid: BTreeMap<i32, Option<Watched>>,
-    /// How many searches wait for the environment of each of these processes.
-    unread: BTreeMap<i32, usize>,
+    /// Processes whose environment cannot be read yet.
+    unread: BTreeSet<i32>,
     /// The searches that have not ended in time, by their numbers.
     searches: BTreeMap<u64, HeldUp>,
 }
@@ -66,7 +66,7 @@ impl Survivors {
         let lasts = |search: &&HeldUp| search.since.elapsed(now) >= least;
         let hooks = known.searches.values().filter(lasts).map(|search| search.hook);
         let all: BTreeSet<_> =
-            known.by_pid.keys().chain(known.unread.keys()).copied().chain(hooks).collect();
+            known.by_pid.keys().chain(&known.unread).copied().chain(hooks).collect();
         all.into_iter().collect()
     }
 
@@ -95,6 +95,10 @@ impl Survivors {
     /// Returns those that still exist, or may exist because the kernel does not answer.
     #[allow(clippy::disallowed_methods, reason = "the look is on a thread")]
     pub async fn still_there(&self) -> Vec<i32> {
+        let begun = clock::now();
+        while !self.lock().unread.is_empty() && begun.elapsed(clock::now()) < PATIENCE {
+            let _ = clock::pause(BETWEEN_LOOKS).await;
+        }
         let is_empty = self.lock().by_pid.is_empty();
         if !is_empty {
             let survivors = self.clone();
@@ -103,16 +107,14 @@ impl Survivors {
         self.known()
     }
 
-    /// Counts a process whose environment cannot be read, until [`Self::was_read`] is called.
-    pub fn is_unread(&self, pid: i32) {
-        *self.lock().unread.entry(pid).or_default() += 1;
+    /// Counts a process whose environment cannot be read, until [`Self::was_read`] is called. Returns
+    /// `false` if it is counted already.
+    pub fn add_unread(&self, pid: i32) -> bool {
+        self.lock().unread.insert(pid)
     }
 
     pub fn was_read(&self, pid: i32) {
-        self.lock().unread.retain(|known, searches| {
-            *searches -= usize::from(*known == pid);
-            *searches > 0
-        });
+        self.lock().unread.remove(&pid);
     }
 
     /// A search for the processes of this hook has not ended in time.
@@ -139,6 +141,8 @@ impl Survivors {
 
 /// Even a busy host runs a thread within this time.
 const SLOW: Span = Span::from_secs(2);
+/// A process that can be read again is judged within this time.
+const BETWEEN_LOOKS: Span = Span::from_millis(2);
 
 #[cfg(test)]
 #[allow(clippy::disallowed_methods, reason = "a test may wait")]

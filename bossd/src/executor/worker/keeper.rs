@@ -322,6 +322,7 @@ async fn end_programs(
     let unmarked: Vec<_> = below.into_iter().filter(|pid| !left.contains(pid)).collect();
     for (_, survivors) in survivors.iter().filter(|_| was_exclusive) {
         survivors.add(&unmarked);
+        survivors.add(environs.in_place_of_unsearched());
         for pid in environs.unread() {
             await_unread(pid, &environs, survivors);
         }

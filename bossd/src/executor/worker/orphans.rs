@@ -1,10 +1,13 @@
 //! Ends what a program has left running. Its processes have a variable in their environment, also if
 //! they have left its process group.
 
+use std::thread;
+
 use election::Span;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, getsid};
 use tokio::runtime::Handle;
+use tokio::sync::oneshot;
 use tokio::task::{spawn_blocking, spawn_local};
 
 use super::{MARK, pause};
@@ -53,9 +56,14 @@ pub(in crate::executor) async fn end_orphans(
 /// it is one that the `search` looks for, and forgets it otherwise.
 pub(in crate::executor) fn await_unread(pid: i32, search: &Environs, survivors: &Survivors) {
     let (read, survivors) = (search.read_patiently(pid), survivors.clone());
-    survivors.is_unread(pid);
+    if !survivors.add_unread(pid) {
+        return;
+    }
+    // The threads of the runtime are few, and this wait may have no end.
+    let (answer, is_found) = oneshot::channel();
+    let _ = thread::Builder::new().name("environs".to_owned()).spawn(move || answer.send(read()));
     spawn_local(async move {
-        match spawn_blocking(read).await {
+        match is_found.await {
             Ok(true) => survivors.add(&kill_trees(vec![pid], Spared::default()).await),
             Ok(false) => {}
             Err(_) => survivors.add(&[pid]),

@@ -14,7 +14,7 @@ use std::sync::{Arc, Weak};
 use std::task::Poll;
 
 use election::Span;
-use nix::sys::signal::{Signal, killpg};
+use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::{Pid, getpgid};
 use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::process::{Child, Command};
@@ -305,11 +305,12 @@ async fn end_left(
     let spare = |pid: i32| hold(pid, spared.spare(pid.cast_unsigned()));
     let mut left: Vec<i32> = marked.into_iter().filter_map(spare).collect();
     left.extend(survivor.and_then(|(pid, guard)| hold(pid.cast_signed(), guard)));
-    for &pid in environs.held() {
+    for pid in environs.unread() {
         // A demote must not fail because a check hangs on a disk.
         if is_of_no_task(pid, program, group) {
+            let _ = kill(Pid::from_raw(pid), Signal::SIGKILL);
             spare(pid);
-        } else {
+        } else if environs.held().contains(&pid) {
             put_aside(pid, spared);
         }
     }
