@@ -73,7 +73,7 @@ pub enum Effects {
 
 /// Runs the daemon until it is told to stop, and returns the exit status.
 pub fn run(config: &Path, effects: Effects) -> u8 {
-    survive_user_signals();
+    survive_signals();
     if effects == Effects::Real && remembered::has_left_other(config) {
         // X7: the normal start retries a failed demote, and the node votes meanwhile.
         let is_retried = remembered::can_demote_what_is_left(config);
@@ -135,7 +135,7 @@ fn wait_for_the_clock(error: &ExecutorError) {
 
 /// Demotes what an earlier executor may have left active, and returns the exit status.
 fn clean_up(config: &Path, effects: Effects, after_failure: AfterFailure) -> u8 {
-    survive_user_signals();
+    survive_signals();
     match Environment::prepare(config, true, effects) {
         // The failed start has already logged the error.
         Err(ExecutorError::Config(_)) if remembered::none_has_run() => sysexits::OK,
@@ -174,15 +174,18 @@ fn block_on(future: impl Future<Output = Result<u8, ExecutorError>>) -> Result<u
     result
 }
 
-/// Keeps SIGUSR1 and SIGUSR2 from ending this process before its loop runs, because it may demote
-/// until then. Tokio never removes a handler, and a new program does not inherit one.
-fn survive_user_signals() {
+/// Keeps SIGHUP, SIGUSR1 and SIGUSR2 from ending this process before its loop runs, because it may
+/// demote until then. Tokio never removes a handler, and a new program does not inherit one.
+fn survive_signals() {
     let Ok(runtime) = tokio::runtime::Builder::new_current_thread().enable_io().build() else {
         // The start fails for the same reason, and reports it.
         return;
     };
     let _entered = runtime.enter();
-    drop([SignalKind::user_defined1(), SignalKind::user_defined2()].map(signal));
+    drop(
+        [SignalKind::hangup(), SignalKind::user_defined1(), SignalKind::user_defined2()]
+            .map(signal),
+    );
 }
 
 fn signals() -> io::Result<mpsc::UnboundedReceiver<Signal>> {

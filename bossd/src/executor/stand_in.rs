@@ -148,6 +148,8 @@ impl Launcher {
 /// The stand-in process: waits for the end of the executor, then demotes if the marker in `records`
 /// says "acting", and gives up the role of this node, if it had one. Returns the exit status.
 pub fn run(records: &Path, config: &Path, effects: Effects) -> u8 {
+    // If this process is stopped when the executor ends, the kernel sends it SIGHUP and SIGCONT.
+    super::survive_signals();
     // If the executor has already ended, this reads the process that adopted this one, which is
     // older.
     if let Some(began) = ProcStat::of(getppid().as_raw()).began() {

@@ -46,9 +46,9 @@ impl Driver {
             self.clean_up(cleaned, Span::ZERO);
         } else {
             let text = format!(
-                "the executor is gone, and its effects may still be active: the lease is held until \
-                 its stand-in or the service manager has cleaned up. If neither does, run \
-                 `bossd --clean-up` as root, then start bossd again. {BY_HAND}"
+                "the executor is gone, and its effects may still be active: a lease that it still \
+                 has is held until its stand-in or the service manager has cleaned up. If neither \
+                 does, run `bossd --clean-up` as root, then start bossd again. {BY_HAND}"
             );
             error!(message_id = journal::NOT_CLEANED_UP, "{text}");
             self.background.alarm = Some(text);
@@ -105,7 +105,8 @@ impl Driver {
         if !success {
             let text = format!(
                 "the executor is gone, and cleaning up failed: its effects may still be active, and \
-                 the lease is held. The clean-up is tried again every second. {BY_HAND}"
+                 a lease that it still has is held. The clean-up is tried again every second. \
+                 {BY_HAND}"
             );
             error!(message_id = journal::NOT_CLEANED_UP, "{text}");
             self.background.alarm = Some(text);

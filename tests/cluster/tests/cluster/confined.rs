@@ -146,7 +146,7 @@ fn a_sandboxed_elector_notices_the_clean_up_after_its_executor() {
     let before = bed.boss();
     let node = bed.node(before.index);
     kill(node.executor().expect("it runs"), Signal::SIGKILL).expect("killed");
-    let line = bed.logged(before.index, "the lease is held until its stand-in");
+    let line = bed.logged(before.index, "is held until its stand-in");
     assert!(line.contains("`bossd --clean-up --by-hand`"), "{line}");
     let node = bed.node(before.index);
     let mut clean_up = node.command(&bossd());
