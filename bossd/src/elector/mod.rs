@@ -185,6 +185,8 @@ async fn start_up(
     crate::state::directory::make(&config.node.state_directory, expected(start))?;
     let own_addresses = ListenAddresses::of(&config, start.settings_copy.as_deref());
     let marker = MarkerFile::new(&config.node.record_directory()).open();
+    // The elector of the last run may still have the ports, and the sandbox allows no second attempt.
+    crate::state::directory::await_free(&config.node.state_directory)?;
     let http = config.http.as_ref().map(http::Port::open);
     let observers = observers::relay::RelayPort::open(&config.node);
     // The sandbox covers only this thread and those that it starts, so it must come before the

@@ -96,6 +96,11 @@ pub fn make(path: &Path, expect: Expect) -> Result<(), StateDirError> {
     }
 }
 
+/// Waits until the elector of the last run has given up the directory.
+pub fn await_free(path: &Path) -> Result<(), StateDirError> {
+    lock(path).map(drop)
+}
+
 impl StateDir {
     /// Opens the state, or creates that of a new life if the directory is empty and `expect` allows
     /// it.

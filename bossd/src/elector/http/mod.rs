@@ -29,6 +29,7 @@ use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 use std::thread;
+use std::time::Duration;
 
 use control::history::History;
 use control::model::Status;
@@ -131,12 +132,19 @@ pub(super) fn listen(address: SocketAddr, backlog: i32) -> io::Result<TcpListene
     } else {
         socket.set_freebind_v6(true)?;
     }
-    socket.bind(&address.into())?;
+    // An elector that ends closes its ports a moment after it has given up the state directory.
+    let mut pauses = std::iter::repeat_n(BETWEEN_ATTEMPTS, FURTHER_ATTEMPTS);
+    while let Err(error) = socket.bind(&address.into()) {
+        let pause = pauses.next().filter(|_| error.kind() == io::ErrorKind::AddrInUse);
+        thread::sleep(pause.ok_or(error)?);
+    }
     socket.listen(backlog)?;
     socket.set_nonblocking(true)?;
     Ok(socket.into())
 }
 
+const FURTHER_ATTEMPTS: usize = 10;
+const BETWEEN_ATTEMPTS: Duration = Duration::from_millis(20);
 /// People, load balancers and monitoring need far fewer.
 const BACKLOG: i32 = 128;
 

@@ -1,15 +1,16 @@
 //! Servers that follow the cluster without being members: they attach to the voters, move to another one
 //! when theirs dies, and run their hooks. The cluster itself does not notice them.
 
-use std::fs::{self, Permissions};
+use std::fs::{self, File, Permissions};
+use std::net::TcpListener;
 use std::os::unix::fs::PermissionsExt;
 
 use bossctl::playground::cluster::Plan;
 use control::message::Say;
 use control::model::{Level, Status};
 use harness::observers::without;
-use harness::{Bed, Seen, http, observers, until};
-use nix::sys::signal::{Signal, kill};
+use harness::{Bed, Seen, http, observers, until, until_closely};
+use nix::fcntl::{Flock, FlockArg};
 
 use crate::hooks_under_fire::{ctl, wrote};
 use crate::reloading::reload;
@@ -339,18 +340,39 @@ fn a_frozen_observer_is_gone_until_it_continues_and_an_idle_one_stays() {
     bed.start_all().expect("started");
     let boss = bed.boss();
     says(&mut bed, 0, "both are attached", |status| status.observers.attached == 2);
-    let frozen = bed.node(1).processes();
-    let signal = |signal| frozen.iter().for_each(|pid| kill(*pid, signal).expect("our process"));
-    signal(Signal::SIGSTOP);
+    bed.node_mut(1).set_frozen(true);
     // This takes longer than the usual limit of a wait.
     bed.until_worked("it is gone", |seen| {
         let known = &seen[0].status()?.observers;
         assert!(known.names.iter().any(|name| name == "web-2"), "{known:?}");
         known.gone.iter().any(|observer| observer.name == "web-1").then_some(())
     });
-    signal(Signal::SIGCONT);
+    bed.node_mut(1).set_frozen(false);
     says(&mut bed, 0, "it is back", |status| {
         status.observers.attached == 2 && status.observers.gone.is_empty()
     });
     bed.judge(Some(&boss));
+}
+
+/// This test has the lock and the port, as the elector of the last run has until it ends.
+#[test]
+fn a_member_that_starts_right_after_a_crash_gets_its_port_for_observers() {
+    let places = observers::places(2);
+    let mut bed = Bed::prepare_at(&quick(&["alpha", "web-1"]), &places);
+    attach(&bed);
+    bed.start_node(0).expect("started");
+    bed.status_of(0);
+    bed.node(0).stop();
+    bed.gone(0);
+    let path = bed.node(0).dir.join("state/lock").canonicalize().expect("it has run");
+    let lock = Flock::lock(File::open(&path).expect("it exists"), FlockArg::LockExclusive);
+    let port = until("its port", || TcpListener::bind(places[0].address).ok());
+    bed.start_all().expect("started");
+    until_closely("an elector that waits for the lock", || {
+        let files = |pid| fs::read_dir(format!("/proc/{pid}/fd")).into_iter().flatten().flatten();
+        let mut open = bed.node(0).processes().into_iter().flat_map(files);
+        open.any(|file| fs::read_link(file.path()).is_ok_and(|it| it == path)).then_some(())
+    });
+    drop((port, lock.expect("it was free")));
+    says(&mut bed, 0, "the observer is attached", |status| status.observers.attached == 1);
 }
