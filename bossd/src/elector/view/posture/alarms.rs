@@ -16,15 +16,19 @@ pub fn still_active<'s>(status: &'s Status, name: &str) -> Option<&'s str> {
     of_member(status, name, Level::Unsafe).filter(|_| !acts)
 }
 
-/// Gives each member the worst alarm that it reports.
+/// Gives each member the worst alarm that begins with its name. The node that answers also gets those
+/// that it tells the others.
 pub fn add_to_members(status: &mut Status) {
-    if status.alarms.is_empty() {
-        return;
-    }
-    for at in 0..status.members.len() {
-        let name = &status.members[at].name;
-        let of = |level| Some(Alarm { level, text: of_member(status, name, level)?.to_owned() });
-        status.members[at].alarm = of(Level::Unsafe).or_else(|| of(Level::Degraded));
+    let own = super::of_this_node(status).into_iter().map(|(level, text)| Alarm { level, text });
+    let all: Vec<_> = status.alarms.iter().cloned().chain(own).collect();
+    for Alarm { level, text } in all {
+        let Some((first, rest)) = text.split_once(' ') else { continue };
+        let (name, text) = first.strip_suffix(':').map_or((first, &*text), |name| (name, rest));
+        let Some(member) = status.members.iter_mut().find(|it| it.name == name) else { continue };
+        let is_worse = |known: &Alarm| level == Level::Unsafe && known.level != level;
+        if member.alarm.as_ref().is_none_or(is_worse) {
+            member.alarm = Some(Alarm { level, text: text.to_owned() });
+        }
     }
 }
 
@@ -41,4 +45,28 @@ fn of_member<'s>(status: &'s Status, name: &str, level: Level) -> Option<&'s str
     let alarms = status.alarms.iter().filter(|alarm| alarm.level == level);
     let mut texts = alarms.map(|alarm| alarm.text.strip_prefix(&lost).unwrap_or(&alarm.text));
     texts.find_map(|text| text.strip_prefix(&begin))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_member_has_the_worst_alarm_that_begins_with_its_name() {
+        let golden = include_str!("../../../../../control/tests/status.json");
+        let mut status: Status = serde_json::from_str(golden).expect("golden");
+        let alarm = |level, text: &str| Alarm { level, text: text.to_owned() };
+        let without = alarm(Level::Unsafe, "alpha is boss without the address 192.0.2.10");
+        status.alarms = vec![
+            alarm(Level::Degraded, "alpha: its disk is full"),
+            without.clone(),
+            alarm(Level::Degraded, "alpha cannot use tie: 403"),
+            alarm(Level::Unsafe, "gamma-2: the demote failed"),
+            alarm(Level::Degraded, "gamma: its disk is full"),
+        ];
+        add_to_members(&mut status);
+        let of = |name| status.member(name).expect("a member").alarm.clone();
+        assert_eq!(of("alpha"), Some(without));
+        assert_eq!(of("gamma"), Some(alarm(Level::Degraded, "its disk is full")));
+    }
 }
