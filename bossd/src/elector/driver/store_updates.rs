@@ -1,7 +1,7 @@
 //! The member that is a record in a store: tells [`StoreMember`](crate::elector::store::StoreMember)
 //! about the members, the certificates and the other servers, and has it checked.
 
-use election::{ClusterId, Moment, NodeId};
+use election::{ClusterId, Moment, NodeId, Standing};
 use tokio::sync::watch;
 
 use super::Driver;
@@ -53,7 +53,12 @@ impl Driver {
         };
         self.store.check_if_due(now, all_are_here);
         let is_full = |(boss, _)| self.background.has_full_disk(&boss);
-        if self.store.is_member() && node.known_boss(now).is_some_and(is_full) {
+        // Only the leader makes a new record.
+        let is_missed = || {
+            node.standing() == Standing::Leader
+                && self.background.misses_record(&node.state().members)
+        };
+        if self.store.is_member() && (node.known_boss(now).is_some_and(is_full) || is_missed()) {
             self.store.watch_closely(now);
         }
     }

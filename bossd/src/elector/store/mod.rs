@@ -25,7 +25,7 @@ use crate::config::{self, Attach, Config};
 use crate::ipc::store::StoreFiles;
 use crate::state::record::RecordText;
 
-/// N7: how often the record is read while the boss warns of its disk.
+/// N7: how often the record is read while the boss warns of its disk, or the other server misses it.
 const CLOSELY: Span = Span::from_secs(5);
 
 /// Returns whether an elector with this configuration can connect to a store: it has one, or the
@@ -176,7 +176,7 @@ impl StoreMember {
         self.seat.is_some()
     }
 
-    /// Keeps the knowledge of the store fresh, because the next boss is likely to need it.
+    /// Keeps the knowledge of the store fresh, because this server is likely to need it.
     pub(in crate::elector) fn watch_closely(&mut self, now: Moment) {
         if let Some(proxy) = self.proxy() {
             proxy.read_within(CLOSELY, now);

@@ -3,7 +3,7 @@
 use election::{Moment, NodeId, Span};
 use tracing::{error, info, warn};
 
-use crate::elector::view::store_status::StoreFacts;
+use crate::elector::view::store_status::{MISSING, StoreFacts};
 use crate::journal;
 
 /// A failed request is repeated several times within this time.
@@ -40,7 +40,8 @@ impl LoggedState {
             );
         }
         self.has_broken = view.broke_its_word;
-        match (self.look(now, view.trouble.is_some()), &view.trouble) {
+        let trouble = view.trouble.as_deref().or(facts.is_missing.then_some(MISSING));
+        match (self.look(now, trouble.is_some()), trouble) {
             (Some(Change::Lost), Some(why)) => {
                 warn!(
                     message_id = journal::STORE_LOST,

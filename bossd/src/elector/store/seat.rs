@@ -10,9 +10,6 @@ use super::trial::WriteTrial;
 use crate::clock;
 use crate::elector::view::store_status::StoreFacts;
 
-const MISSING: &str = "its record is missing: was it deleted? The boss makes a new one when both \
-                       servers have been connected for some seconds";
-
 pub(super) struct Seat {
     pub(super) number: u64,
     store: NodeId,
@@ -117,15 +114,21 @@ impl Seat {
         // A leader that uses the record writes it all the time.
         let refused = self.trial.trouble().filter(|_| !view.leads_by_it).map(str::to_owned);
         let cannot_write = refused.is_some();
-        let missing = || self.is_missing.then(|| MISSING.to_owned());
-        view.trouble = trouble.or(view.trouble).or(refused).or_else(unknown).or_else(missing);
+        view.trouble = trouble.or(view.trouble).or(refused).or_else(unknown);
         let unfit = self.fitness.unfit();
         let (checked_s, typical) = (self.fitness.checked_s(), self.fitness.typical());
         let since = |_| self.failing_since_s.unwrap_or_else(clock::wall_s);
         let failing_since_s = view.trouble.as_ref().map(since);
         self.failing_since_s = failing_since_s;
-        let mut facts =
-            StoreFacts { view, unfit, cannot_write, failing_since_s, checked_s, typical };
+        let mut facts = StoreFacts {
+            view,
+            unfit,
+            cannot_write,
+            is_missing: self.is_missing,
+            failing_since_s,
+            checked_s,
+            typical,
+        };
         self.told.tell(now, &self.store, &facts);
         if self.proxy.is_none() && facts.unfit.is_none() && facts.view.trouble.is_none() {
             facts.view.trouble = Some("it is being checked before its first use".to_owned());

@@ -7,6 +7,10 @@ use election::{ClusterState, NodeId, Snapshot, Span, StoreView, Timing};
 /// N7: a record that no leader needs is read every five minutes. The rest is for a slow answer.
 const ANSWERS_WITHIN: Span = Span::from_secs(310);
 
+/// N9. The leader recognises the alarm of the other server by this, so it must stay the same.
+pub const MISSING: &str = "its record is missing: was it deleted? The boss makes a new one when both \
+                           servers have been connected for some seconds";
+
 /// What the driver knows of the record, when a picture is painted.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct StoreFacts {
@@ -15,6 +19,8 @@ pub struct StoreFacts {
     pub unfit: Option<String>,
     /// This server can only read it. The trouble in the view says why.
     pub cannot_write: bool,
+    /// The store has no record, although the cluster knows one.
+    pub is_missing: bool,
     /// When the trouble in the view began, in seconds since 1970.
     pub failing_since_s: Option<u64>,
     /// When it was last tested, in seconds since 1970.
@@ -56,7 +62,15 @@ pub(in crate::elector) fn is_read_by(node: &NodeId, state: &ClusterState) -> boo
 pub(super) fn complete(member: &mut Member, facts: Option<&StoreFacts>, snapshot: &Snapshot) {
     // It has none. The leader gets an answer about hooks from every voter.
     member.hooks_ok = None;
-    let Some(StoreFacts { view, unfit, cannot_write, failing_since_s, checked_s, typical }) = facts
+    let Some(StoreFacts {
+        view,
+        unfit,
+        cannot_write,
+        is_missing,
+        failing_since_s,
+        checked_s,
+        typical,
+    }) = facts
     else {
         member.store = Some(StoreStatus::default());
         return;
@@ -83,7 +97,8 @@ pub(super) fn complete(member: &mut Member, facts: Option<&StoreFacts>, snapshot
     let took = view.answered.map(|_| view.took);
     member.rtt_us = took.map(|took| took.as_nanos() / 1_000);
     // A single failure is repeated, and changes nothing.
-    let trouble = (!votes).then(|| trouble.unwrap_or_else(|| without_vote(view).to_owned()));
+    let trouble =
+        (!votes).then(|| trouble.unwrap_or_else(|| without_vote(view, *is_missing).to_owned()));
     member.vote_lost = trouble.clone().filter(|_| member.connected);
     let most = snapshot.state.timing.record_promise();
     member.store = Some(StoreStatus {
@@ -105,9 +120,10 @@ pub(super) fn complete(member: &mut Member, facts: Option<&StoreFacts>, snapshot
 }
 
 /// Returns why a record has no vote although nothing has failed (N9).
-fn without_vote(view: &StoreView) -> &'static str {
+fn without_vote(view: &StoreView, is_missing: bool) -> &'static str {
     match view.answered {
         None => "the store has not answered yet",
+        Some(_) if is_missing => MISSING,
         Some(_) => {
             "the record gets its vote when both servers have been connected for some seconds. If \
              they are and this stays, run `bossctl reload` on the boss"
@@ -159,6 +175,7 @@ mod tests {
             view,
             unfit: None,
             cannot_write: false,
+            is_missing: false,
             failing_since_s: None,
             checked_s: Some(1_790_000_000),
             typical: None,

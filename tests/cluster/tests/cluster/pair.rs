@@ -327,6 +327,7 @@ fn a_deleted_record_gets_a_new_life_by_itself() {
         reasons.contains("its record is missing: was it deleted?").then_some(())
     });
     bed.logged(boss.index, "its record is missing");
+    assert!(tie(&bed.status_of(boss.index)).is_some_and(|tie| tie.connected), "it answers");
     bed.start_node(1 - boss.index).expect("started");
     bed.until("another life of the record", |seen| {
         let now = tie(seen[0].status()?)?.incarnation.clone();
@@ -334,6 +335,20 @@ fn a_deleted_record_gets_a_new_life_by_itself() {
     });
     let boss = ready(&mut bed);
     assert_ne!(life(&bed, boss.index), before);
+    bed.judge(Some(&boss));
+}
+
+#[test]
+fn the_boss_replaces_a_record_that_only_the_other_server_has_missed() {
+    let (store, mut bed, boss) = start();
+    let life = |status: &Status| tie(status)?.incarnation.clone();
+    let before = life(&bed.status_of(boss.index));
+    store.delete("web");
+    reload(&bed, 1 - boss.index);
+    bed.until("another life of the record", |seen| {
+        life(seen[boss.index].status()?).filter(|now| Some(now) != before.as_ref())
+    });
+    assert_eq!(ready(&mut bed), boss);
     bed.judge(Some(&boss));
 }
 

@@ -8,6 +8,7 @@ use crate::elector::orders::FullDisks;
 use crate::elector::peers::health::{Health, LostMember};
 use crate::elector::peers::presence::PresenceReport;
 use crate::elector::view::posture::denies_store;
+use crate::elector::view::store_status::MISSING;
 use crate::ipc::Part;
 use crate::state::directory::HAS_TO_WRITE;
 
@@ -36,6 +37,11 @@ impl Background {
             })
         });
         FullDisks { warned, other_lacks_store }
+    }
+
+    /// Returns whether another voter has found no record in the store.
+    pub(in crate::elector) fn misses_record(&self, members: &Members) -> bool {
+        members.voting().any(|server| self.has_alarm(server, |text| text.contains(MISSING)))
     }
 
     fn has_alarm(&self, member: &NodeId, is_it: impl Fn(&str) -> bool) -> bool {
