@@ -98,6 +98,14 @@ pub(super) async fn end_tasks_of_role(run_directory: &Path, had_role: bool) -> L
     if !had_role {
         return Leftovers { survived, unread: None };
     }
+    if environs.gave_up() {
+        error!(
+            message_id = journal::ROLE_SURVIVES,
+            "processes {:?} are blocked in the kernel (see ps -l), so the search for tasks of the last \
+             role was given up: restart bossd when they run again",
+            environs.held()
+        );
+    }
     survived.extend(environs.in_place_of_unsearched());
     let mut ours = environs.unread();
     ours.retain(|pid| cgroup::is_where_we_are(*pid));

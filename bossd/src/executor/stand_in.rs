@@ -15,6 +15,7 @@ use std::thread;
 use std::time::Duration;
 
 use election::Marker;
+use nix::sys::signal::Signal;
 use nix::unistd::getppid;
 use tokio::net::unix::pipe::Receiver;
 use tokio::signal::unix::{SignalKind, signal};
@@ -148,7 +149,7 @@ impl Launcher {
 /// The stand-in process: waits for the end of the executor, then demotes if the marker in `records`
 /// says "acting", and gives up the role of this node, if it had one. Returns the exit status.
 pub fn run(records: &Path, config: &Path, effects: Effects) -> u8 {
-    // If this process is stopped when the executor ends, the kernel sends it SIGHUP and SIGCONT.
+    // If this process is stopped when the executor ends, the kernel may send it SIGHUP.
     super::survive_signals();
     // If the executor has already ended, this reads the process that adopted this one, which is
     // older.
@@ -194,10 +195,15 @@ fn wait_for_the_end(pipe: &impl AsFd) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build();
     let Ok(runtime) = runtime else { return };
     runtime.block_on(async {
-        let Ok(mut ended) = signal(SignalKind::from_raw(parent::ENDED as i32)) else { return };
-        if parent::tell_its_end() {
+        // An operator may send this to every bossd process, and it ends the executor.
+        let _caught = signal(SignalKind::quit());
+        // This signal also reaches a stand-in that is stopped.
+        let (executor, wakes) = (getppid(), Signal::SIGCONT);
+        let Ok(mut woken) = signal(SignalKind::from_raw(wakes as i32)) else { return };
+        let ended = async { while woken.recv().await.is_some() && !parent::has_ended(executor) {} };
+        if parent::tell_its_end_by(wakes) {
             tokio::select! {
-                _ = ended.recv() => {}
+                () = ended => {}
                 () = end_of(pipe) => {}
                 never = memory::keep_giving_back() => match never {},
             }

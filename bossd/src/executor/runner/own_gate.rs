@@ -6,6 +6,8 @@ use std::cell::RefCell;
 use std::io;
 use std::sync::Arc;
 
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 use tokio::io::AsyncWriteExt;
 use tokio::process::{Child, Command};
 use tokio::task::{JoinHandle, spawn_blocking};
@@ -123,6 +125,9 @@ impl OwnGate {
     /// Sends the call to the gate. An urgent call does not wait until the process is in its group:
     /// a kill finds its processes without it.
     async fn ready(mut self, encoded: &[u8], urgent: bool) -> io::Result<Self> {
+        // It may have waited for months, and got a SIGSTOP that was meant for bossd. If it has ended,
+        // the write tells.
+        let _ = self.child.id().map(|pid| kill(Pid::from_raw(pid.cast_signed()), Signal::SIGCONT));
         let (Some(input), Some(output)) = (&mut self.child.stdin, &mut self.child.stdout) else {
             return Err(io::ErrorKind::BrokenPipe.into());
         };

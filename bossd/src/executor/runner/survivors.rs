@@ -141,7 +141,7 @@ impl Survivors {
 
 /// Even a busy host runs a thread within this time.
 const SLOW: Span = Span::from_secs(2);
-/// A process that can be read again is judged within this time.
+/// Between two looks at the processes that are not read yet.
 const BETWEEN_LOOKS: Span = Span::from_millis(2);
 
 #[cfg(test)]

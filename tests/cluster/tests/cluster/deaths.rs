@@ -255,40 +255,16 @@ fn a_stand_in_that_dies_is_replaced_and_one_whose_executor_leaves_ends_with_it()
     bed.judge(None);
 }
 
-/// If a process ends, the kernel sends SIGHUP and SIGCONT to its stopped children in other process groups.
-/// That depends on which process adopts them, so this test sends both as well.
-#[test]
-fn the_stand_in_demotes_although_it_was_stopped_together_with_its_executor() {
-    let mut bed = Bed::start(&three());
-    let boss = bed.boss();
-    let catches_the_end = |pid: &Pid| {
-        let status = fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
-        let caught = status.lines().find_map(|line| line.strip_prefix("SigCgt:"));
-        let caught = caught.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok());
-        caught.is_some_and(|mask| mask & (1 << (Signal::SIGPWR as i32 - 1)) != 0)
-    };
-    let waits = until("a stand-in", || stand_in(&bed, boss.index).filter(catches_the_end));
-    let executor = bed.node(boss.index).executor().expect("it runs");
-    let elector = bed.elector_of(boss.index);
-    bed.node_mut(boss.index).set_frozen(true);
-    // Otherwise it would clean up.
-    kill(elector, Signal::SIGKILL).expect("killed");
-    kill(executor, Signal::SIGKILL).expect("killed");
-    for signal in [Signal::SIGHUP, Signal::SIGUSR1, Signal::SIGCONT] {
-        // It may have done its work already.
-        let _ = kill(waits, signal);
-    }
-    demoted(&bed, &boss);
-    bed.node_mut(boss.index).set_frozen(false);
-    let after = bed.boss_after(&boss);
-    bed.judge(Some(&after));
-}
-
 /// Returns the process that waits for the death of a node's executor.
 fn stand_in(bed: &Bed, index: usize) -> Option<Pid> {
+    with_option(bed, index, "--stand-in")
+}
+
+/// Returns a process of a node that was started with this option.
+pub(crate) fn with_option(bed: &Bed, index: usize, option: &str) -> Option<Pid> {
     let is_one = |pid: &Pid| {
         let line = fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
-        line.split(|byte| *byte == 0).any(|word| word == b"--stand-in")
+        line.split(|byte| *byte == 0).any(|word| word == option.as_bytes())
     };
     bed.node(index).processes().into_iter().find(is_one)
 }
@@ -343,7 +319,7 @@ fn promoting(bed: &mut Bed) -> Acting {
 }
 
 /// Waits for the end of a node's demote, and returns its time.
-fn demoted(bed: &Bed, node: &Acting) -> u64 {
+pub(crate) fn demoted(bed: &Bed, node: &Acting) -> u64 {
     until("the end of the demote", || {
         let its = |line: &&harness::judge::Line| {
             let is_end = line.edge == harness::judge::Edge::End;

@@ -57,6 +57,7 @@ mod roles;
 mod rotation;
 mod scores;
 mod shadow;
+mod signals;
 mod state;
 mod state_directory;
 mod steps;

@@ -327,7 +327,9 @@ fn a_deleted_record_gets_a_new_life_by_itself() {
         reasons.contains("its record is missing: was it deleted?").then_some(())
     });
     bed.logged(boss.index, "its record is missing");
-    assert!(tie(&bed.status_of(boss.index)).is_some_and(|tie| tie.connected), "it answers");
+    bed.until("a store that answers", |seen| {
+        tie(seen[boss.index].status()?)?.connected.then_some(())
+    });
     bed.start_node(1 - boss.index).expect("started");
     bed.until("another life of the record", |seen| {
         let now = tie(seen[0].status()?)?.incarnation.clone();

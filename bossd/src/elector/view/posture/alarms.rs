@@ -16,14 +16,15 @@ pub fn still_active<'s>(status: &'s Status, name: &str) -> Option<&'s str> {
     of_member(status, name, Level::Unsafe).filter(|_| !acts)
 }
 
-/// Gives each member the worst alarm that begins with its name. The node that answers also gets those
-/// that it tells the others.
+/// Gives each member the worst alarm that begins with its name. This includes those that the node that
+/// answers only tells the others.
 pub fn add_to_members(status: &mut Status) {
     let own = super::of_this_node(status).into_iter().map(|(level, text)| Alarm { level, text });
     let all: Vec<_> = status.alarms.iter().cloned().chain(own).collect();
     for Alarm { level, text } in all {
-        let Some((first, rest)) = text.split_once(' ') else { continue };
-        let (name, text) = first.strip_suffix(':').map_or((first, &*text), |name| (name, rest));
+        let Some((name, _)) = text.split_once([' ', ':']) else { continue };
+        let text = text.strip_prefix(&of_lost(name)).unwrap_or(&text);
+        let text = text.strip_prefix(&format!("{name}: ")).unwrap_or(text);
         let Some(member) = status.members.iter_mut().find(|it| it.name == name) else { continue };
         let is_worse = |known: &Alarm| level == Level::Unsafe && known.level != level;
         if member.alarm.as_ref().is_none_or(is_worse) {
@@ -62,7 +63,7 @@ mod tests {
             without.clone(),
             alarm(Level::Degraded, "alpha cannot use tie: 403"),
             alarm(Level::Unsafe, "gamma-2: the demote failed"),
-            alarm(Level::Degraded, "gamma: its disk is full"),
+            alarm(Level::Degraded, &format!("{}gamma: its disk is full", of_lost("gamma"))),
         ];
         add_to_members(&mut status);
         let of = |name| status.member(name).expect("a member").alarm.clone();
