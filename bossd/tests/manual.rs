@@ -216,8 +216,8 @@ fn every_command_of_bossd_that_a_text_recommends_exists_with_its_arguments() {
     let told = crosscheck::commands::told("bossd --");
     assert!(told.len() >= 10, "{told:#?}");
     let is_wrong = |command: &str| {
-        // bossd starts this process itself.
-        command != "bossd --stand-in"
+        // bossd starts these processes itself.
+        !["bossd --stand-in", "bossd --gate"].contains(&command)
             && bossd::args::parse_args_from(crosscheck::commands::words(command))
                 .is_err_and(|error| error.use_stderr())
     };

@@ -22,6 +22,7 @@ mod lock;
 mod look_ups;
 pub(crate) mod network;
 mod next_start;
+mod no_core_dump;
 mod periodic_check;
 mod read_anew;
 mod readiness;
@@ -73,6 +74,7 @@ pub enum Effects {
 
 /// Runs the daemon until it is told to stop, and returns the exit status.
 pub fn run(config: &Path, effects: Effects) -> u8 {
+    no_core_dump::begin();
     survive_signals();
     if effects == Effects::Real && remembered::has_left_other(config) {
         // X7: the normal start retries a failed demote, and the node votes meanwhile.

@@ -195,8 +195,8 @@ fn wait_for_the_end(pipe: &impl AsFd) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build();
     let Ok(runtime) = runtime else { return };
     runtime.block_on(async {
-        // An operator may send this to every bossd process, and it ends the executor.
-        let _caught = signal(SignalKind::quit());
+        // An operator may send one of these to every bossd process, and it ends the executor.
+        let _caught = [SignalKind::quit(), SignalKind::from_raw(parent::ENDED as i32)].map(signal);
         // This signal also reaches a stand-in that is stopped.
         let (executor, wakes) = (getppid(), Signal::SIGCONT);
         let Ok(mut woken) = signal(SignalKind::from_raw(wakes as i32)) else { return };

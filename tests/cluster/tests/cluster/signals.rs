@@ -32,12 +32,14 @@ fn the_stand_in_demotes_although_it_was_stopped_together_with_its_executor() {
     let executor = bed.node(boss.index).executor().expect("it runs");
     let elector = bed.elector_of(boss.index);
     bed.node_mut(boss.index).set_frozen(true);
-    for signal in [Signal::SIGHUP, Signal::SIGUSR1, Signal::SIGQUIT] {
-        kill(stand_in, signal).expect("it is stopped");
+    // If this test is slow, the kernel's timer has killed the executor, and all of them have ended.
+    for signal in [Signal::SIGHUP, Signal::SIGUSR1, Signal::SIGQUIT, Signal::SIGPWR] {
+        let _ = kill(stand_in, signal);
     }
     // Otherwise the elector could clean up.
-    kill(elector, Signal::SIGKILL).expect("killed");
-    kill(executor, Signal::SIGKILL).expect("killed");
+    for pid in [elector, executor] {
+        let _ = kill(pid, Signal::SIGKILL);
+    }
     demoted(&bed, &boss);
     bed.node_mut(boss.index).set_frozen(false);
     let after = bed.boss_after(&boss);

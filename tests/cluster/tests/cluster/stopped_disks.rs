@@ -255,7 +255,16 @@ fn certificates_and_configuration_on_a_disk_that_hangs_hold_nothing_up() {
 /// everything that it had open stays open.
 #[test]
 fn a_killed_boss_that_a_hanging_disk_holds_is_cleaned_up_after() {
-    let test = "a_killed_boss_that_a_hanging_disk_holds";
+    is_held_after(Signal::SIGKILL, "a_killed_boss_that_a_hanging_disk_holds");
+}
+
+/// A panic ends with this signal. For a core dump, the kernel would wait for the thread first.
+#[test]
+fn a_crashed_boss_that_a_hanging_disk_holds_is_cleaned_up_after() {
+    is_held_after(Signal::SIGABRT, "a_crashed_boss_that_a_hanging_disk_holds");
+}
+
+fn is_held_after(signal: Signal, test: &str) {
     let Some((mut bed, disk)) = with_configuration_on_a_disk(test) else { return };
     bed.start_all().expect("started");
     let boss = bed.boss();
@@ -265,7 +274,7 @@ fn a_killed_boss_that_a_hanging_disk_holds_is_cleaned_up_after() {
     assert!(answer.to_string().contains("check the disk"), "{answer}");
     let executor = bed.node(0).executor().expect("it runs");
     bed.set_isolated(0, true);
-    kill(executor, Signal::SIGKILL).expect("ours");
+    kill(executor, signal).expect("ours");
     let after = successor(&mut bed, &boss);
     // The witnesses show that no two nodes ever acted at once.
     bed.judge(Some(&after));
