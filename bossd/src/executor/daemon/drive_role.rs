@@ -17,8 +17,7 @@ impl Daemon {
         self.transitions.handle_role(now, order);
     }
 
-    /// Gives up the role that an earlier bossd may have had. `left` are processes of its tasks that have
-    /// survived SIGKILL.
+    /// Gives up the role that an earlier bossd may have had. `left` is what remains of its tasks.
     pub(in crate::executor) fn end_last_role(&mut self, left: Leftovers) {
         self.transitions.end_last_role(self.turned, left, self.records.clone());
     }

@@ -95,10 +95,6 @@ impl Survivors {
     /// Returns those that still exist, or may exist because the kernel does not answer.
     #[allow(clippy::disallowed_methods, reason = "the look is on a thread")]
     pub async fn still_there(&self) -> Vec<i32> {
-        let begun = clock::now();
-        while !self.lock().unread.is_empty() && begun.elapsed(clock::now()) < PATIENCE {
-            let _ = clock::pause(BETWEEN_LOOKS).await;
-        }
         let is_empty = self.lock().by_pid.is_empty();
         if !is_empty {
             let survivors = self.clone();
@@ -141,8 +137,6 @@ impl Survivors {
 
 /// Even a busy host runs a thread within this time.
 const SLOW: Span = Span::from_secs(2);
-/// Between two looks at the processes that are not read yet.
-const BETWEEN_LOOKS: Span = Span::from_millis(2);
 
 #[cfg(test)]
 #[allow(clippy::disallowed_methods, reason = "a test may wait")]
@@ -164,6 +158,15 @@ mod tests {
         child.wait().expect("our child");
         survivors.look();
         assert!(survivors.known().is_empty());
+    }
+
+    /// It may be a promote hook, which would act after the demote hooks and then end.
+    #[tokio::test]
+    async fn a_process_that_is_read_only_after_the_question_has_survived() {
+        let survivors = Survivors::default();
+        survivors.add_unread(7);
+        let (left, ()) = tokio::join!(survivors.still_there(), async { survivors.was_read(7) });
+        assert_eq!(left, [7]);
     }
 
     #[test]
