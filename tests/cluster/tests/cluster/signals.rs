@@ -5,6 +5,8 @@ use std::fs;
 use harness::{Bed, until};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use tokio::runtime::Builder;
+use tokio::signal::unix::{SignalKind, signal};
 
 use crate::deaths::{demoted, with_option};
 use crate::three;
@@ -58,4 +60,31 @@ fn a_stopped_process_that_waits_to_become_the_demote_hook_does_not_delay_the_dem
     bed.set_isolated(boss.index, false);
     let after = bed.boss_after(&boss);
     bed.judge(Some(&after));
+}
+
+#[test]
+fn a_boss_whose_processes_all_get_sigquit_demotes() {
+    // A shell lets a job in the background ignore this signal. Only a child of a process that catches
+    // it has the default again.
+    let runtime = Builder::new_current_thread().enable_io().build().expect("a runtime");
+    let _caught = runtime.block_on(async { signal(SignalKind::quit()) }).expect("a handler");
+    let mut bed = Bed::start(&three());
+    let boss = bed.boss();
+    let stand_in = until("a stand-in that waits", || {
+        with_option(&bed, boss.index, "--stand-in").filter(|pid| catches(*pid, Signal::SIGQUIT))
+    });
+    let gate = until("a gate that waits", || with_option(&bed, boss.index, "--gate"));
+    let executor = bed.node(boss.index).executor().expect("it runs");
+    let elector = bed.elector_of(boss.index);
+    // Otherwise the executor could demote when the elector ends, or the elector could clean up.
+    bed.node_mut(boss.index).set_frozen(true);
+    for pid in [stand_in, gate, elector, executor] {
+        let _ = kill(pid, Signal::SIGQUIT);
+    }
+    bed.node_mut(boss.index).set_frozen(false);
+    demoted(&bed, &boss);
+    let after = bed.boss_after(&boss);
+    bed.judge(Some(&after));
+    let ended = bed.gone(boss.index);
+    assert!(ended.is_some_and(|it| !it.success()), "{ended:?}");
 }

@@ -1,0 +1,192 @@
+//! The store of two servers in trouble: wrong credentials, a record that is deleted or restored, a store
+//! that breaks its word, and a new authority that signs the record (election/PROTOCOL.md 6).
+
+use std::fs;
+
+use control::model::Status;
+use harness::store::{Mood, READER, RECORD_READER, StoreServer, TIE};
+use harness::{Bed, until};
+
+use crate::hooks_under_fire::ctl;
+use crate::pair::{prepare, promises, ready, start, tie, with_credentials, with_s3_keys};
+use crate::reloading::reload;
+use crate::steps::{all_say, nobody_acts, replace_authority_by_hand, restart, stop_all};
+
+#[test]
+fn credentials_that_would_prevent_a_failover_are_noticed_at_once() {
+    let (_store, mut bed, boss) = start();
+    let follower = 1 - boss.index;
+    with_credentials(&bed, "aws_acess_key_id = boss\n");
+    let (code, said) = ctl(&bed, follower, &["reload", "--wait"]);
+    assert!(code == Some(1) && said.contains("store.key: line 1"), "{said}");
+
+    with_credentials(&bed, &format!("aws_access_key_id = {READER}\naws_secret_access_key = x\n"));
+    assert!(reload(&bed, follower).taken);
+    let alarm = format!("{} cannot use {TIE}: since 2", bed.node(follower).name);
+    let is_alarm = |text: &String| text.contains(&alarm) && text.contains(" UTC, a write fails");
+    let has_alarm = |status: &Status| status.posture.reasons.iter().any(is_alarm);
+    all_say(&mut bed, "that the follower cannot write", has_alarm);
+    restart(&mut bed, follower);
+    all_say(&mut bed, "the same after a restart", has_alarm);
+    with_s3_keys(&bed);
+    assert!(reload(&bed, follower).taken);
+    all_say(&mut bed, "that it can write again", |status| !has_alarm(status));
+    let keys = format!("aws_access_key_id = {RECORD_READER}\naws_secret_access_key = x\n");
+    with_credentials(&bed, &keys);
+    assert!(reload(&bed, follower).taken);
+    all_say(&mut bed, "that it cannot even try a write", has_alarm);
+}
+
+#[test]
+fn a_store_that_ignores_conditions_gets_no_vote() {
+    let store = StoreServer::start();
+    store.set(Mood::IgnoresConditions);
+    let mut bed = prepare(&store.address("web"));
+    bed.start_all().expect("started");
+    let boss = bed.boss();
+    let why = "this store ignores If-Match";
+    all_say(&mut bed, "the reason", |status| {
+        let trouble = tie(status).and_then(|tie| tie.store.as_ref()?.trouble.as_deref());
+        trouble.is_some_and(|trouble| trouble.contains(why))
+    });
+    let logged = bed.logged(boss.index, "tie cannot be a witness");
+    assert!(logged.contains(why), "{logged}");
+    assert_eq!(store.count("PUT web"), 0, "only the check writes, beside the record");
+    bed.judge(Some(&boss));
+}
+
+#[test]
+fn a_deleted_record_gets_a_new_life_by_itself() {
+    let (store, mut bed, boss) = start();
+    let life = |bed: &Bed, index: usize| {
+        let status = bed.status_of(index);
+        tie(&status).and_then(|tie| tie.incarnation.clone())
+    };
+    let before = life(&bed, boss.index);
+    stop_all(&mut bed);
+    store.delete("web");
+    bed.start_node(boss.index).expect("started");
+    bed.until("the cause", |seen| {
+        let reasons = seen[boss.index].status()?.posture.reasons.join("\n");
+        reasons.contains("its record is missing: was it deleted?").then_some(())
+    });
+    bed.logged(boss.index, "its record is missing");
+    bed.until("a store that answers", |seen| {
+        tie(seen[boss.index].status()?)?.connected.then_some(())
+    });
+    bed.start_node(1 - boss.index).expect("started");
+    bed.until("another life of the record", |seen| {
+        let now = tie(seen[0].status()?)?.incarnation.clone();
+        (now.is_some() && now != before).then_some(())
+    });
+    let boss = ready(&mut bed);
+    assert_ne!(life(&bed, boss.index), before);
+    bed.judge(Some(&boss));
+}
+
+#[test]
+fn the_boss_replaces_a_record_that_only_the_other_server_has_missed() {
+    let (store, mut bed, boss) = start();
+    let life = |status: &Status| tie(status)?.incarnation.clone();
+    let before = life(&bed.status_of(boss.index));
+    store.delete("web");
+    reload(&bed, 1 - boss.index);
+    bed.until("another life of the record", |seen| {
+        life(seen[boss.index].status()?).filter(|now| Some(now) != before.as_ref())
+    });
+    assert_eq!(ready(&mut bed), boss);
+    bed.judge(Some(&boss));
+}
+
+#[test]
+fn the_check_finds_a_store_that_only_the_cluster_lists() {
+    let (_store, bed, boss) = start();
+    let node = bed.node(boss.index);
+    let text = fs::read_to_string(node.config()).expect("its file");
+    fs::write(node.config(), harness::observers::without(&text, &["tie"])).expect("written");
+    let own = node.dir.join("node.toml");
+    let text = fs::read_to_string(&own).expect("its file");
+    fs::write(own, format!("{text}\n[store]\n")).expect("written");
+    until("the copy of the settings", || {
+        let copy = fs::read_to_string(node.dir.join("tls/node.cluster")).ok()?;
+        copy.contains("\"tie\"").then_some(())
+    });
+    let mut command = std::process::Command::new(harness::bossd());
+    let output = command.arg("--check-store").arg(node.config()).output().expect("it runs");
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+}
+
+#[test]
+fn a_boss_that_needs_a_restored_record_demotes() {
+    demotes_after(|store| store.restore(1));
+}
+
+#[test]
+fn a_boss_that_needs_a_forgetful_store_demotes() {
+    demotes_after(|store| store.set(Mood::Forgets));
+}
+
+/// Lets the store break its word while the boss acts alone.
+fn demotes_after(fault: impl FnOnce(&StoreServer)) {
+    let (store, mut bed, boss) = start();
+    let other = 1 - boss.index;
+    bed.host_dies(other);
+    promises(&store, 2);
+    fault(&store);
+    nobody_acts(&mut bed);
+    bed.judge(None);
+    all_say(&mut bed, "the reason", |status| {
+        tie(status).and_then(|tie| tie.store.as_ref()).is_some_and(|store| store.broke_its_word)
+    });
+    store.set(Mood::Good);
+    bed.start_node(other).expect("started");
+    let after = bed.boss_after(&boss);
+    bed.judge(Some(&after));
+}
+
+#[test]
+fn the_other_server_takes_over_just_after_the_authority_was_replaced() {
+    let (store, mut bed, boss) = start();
+    replace_authority_by_hand(&bed, &bed.dir().join("new-ca"), |index| {
+        let before = store.count("PUT web");
+        assert!(reload(&bed, index).taken);
+        if index == boss.index {
+            until("a new signature", || (store.count("PUT web") > before).then_some(()));
+        }
+    });
+    assert_eq!(ready(&mut bed), boss);
+
+    bed.host_dies(boss.index);
+    let next = bed.boss_after(&boss);
+    bed.judge(Some(&next));
+}
+
+#[test]
+fn the_authority_is_not_replaced_while_the_store_is_away() {
+    let (store, mut bed, boss) = start();
+    store.set(Mood::Away);
+    assert!(reload(&bed, boss.index).taken);
+    bed.until("a store without a vote", |seen| {
+        tie(seen[boss.index].status()?).filter(|tie| !tie.votes_now()).map(drop)
+    });
+    let authority = bed.dir().join("ca");
+    let replace = ["ca", "replace", "--dir", authority.to_str().expect("plain")];
+    let (code, said) = ctl(&bed, boss.index, &replace);
+    assert!(code == Some(1) && said.contains("the store tie has no vote now"), "{said}");
+    assert!(!authority.join("ca.next.crt").exists());
+}
+
+#[test]
+fn a_reload_says_that_the_first_store_needs_a_restart() {
+    let mut bed = Bed::prepare(&harness::plan(&["alpha"]));
+    bed.start_all().expect("started");
+    bed.boss();
+    let says_it = |bed: &Bed| reload(bed, 0).notes.iter().any(|it| it.contains("without a store"));
+    assert!(!says_it(&bed));
+    let text = fs::read_to_string(bed.node(0).config()).expect("a file");
+    fs::write(bed.node(0).config(), text + "\n[store]\n").expect("written");
+    assert!(says_it(&bed));
+    restart(&mut bed, 0);
+    bed.boss();
+    assert!(!says_it(&bed));
+}
