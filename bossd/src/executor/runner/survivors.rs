@@ -1,7 +1,7 @@
 //! Processes of hooks that have survived SIGKILL. The kernel holds them, for example on a disk that
 //! hangs, and they may act as soon as it continues. While one of them exists, this node counts as
 //! active, even if all demote hooks have succeeded. The same applies while a search for such
-//! processes has not ended.
+//! processes has not ended. A demote counts only if all of them were gone before its first hook.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -93,12 +93,21 @@ impl Survivors {
     }
 
     /// Returns those that still exist, or may exist because the kernel does not answer.
-    #[allow(clippy::disallowed_methods, reason = "the look is on a thread")]
     pub async fn still_there(&self) -> Vec<i32> {
+        self.after_a_look(PATIENCE).await
+    }
+
+    /// The same, for a caller that cannot wait.
+    pub async fn still_there_at_once(&self) -> Vec<i32> {
+        self.after_a_look(GLANCE).await
+    }
+
+    #[allow(clippy::disallowed_methods, reason = "the look is on a thread")]
+    async fn after_a_look(&self, patience: Span) -> Vec<i32> {
         let is_empty = self.lock().by_pid.is_empty();
         if !is_empty {
             let survivors = self.clone();
-            run_within(PATIENCE, move || survivors.look()).await;
+            run_within(patience, move || survivors.look()).await;
         }
         self.known()
     }
@@ -137,6 +146,8 @@ impl Survivors {
 
 /// Even a busy host runs a thread within this time.
 const SLOW: Span = Span::from_secs(2);
+/// A look usually takes less than a millisecond.
+const GLANCE: Span = Span::from_millis(5);
 
 #[cfg(test)]
 #[allow(clippy::disallowed_methods, reason = "a test may wait")]

@@ -31,11 +31,32 @@ impl Attempts {
     }
 }
 
+/// X2: processes that have survived SIGKILL, and fail an attempt.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Survived {
+    StillThere(Vec<i32>),
+    /// These have ended during the attempt. Their last system call, such as a mount, may have taken
+    /// effect after the hook that would reverse it.
+    EndedLate(Vec<i32>),
+}
+
+impl Survived {
+    /// `held` are those that existed while a demote hook ran.
+    pub(super) fn of(mut held: Vec<i32>, still_there: Vec<i32>) -> Option<Self> {
+        if !still_there.is_empty() {
+            return Some(Self::StillThere(still_there));
+        }
+        held.sort_unstable();
+        held.dedup();
+        (!held.is_empty()).then_some(Self::EndedLate(held))
+    }
+}
+
 /// Describes how a demote has failed, without what differs each time: its duration, and numbers
 /// such as times and process ids. `address` tells why a virtual address may still be set.
 pub(super) fn failure(
     outcome: &DemoteOutcome,
-    still_there: &[i32],
+    survived: Option<&Survived>,
     address: Option<&str>,
 ) -> String {
     let mut text = String::new();
@@ -43,9 +64,11 @@ pub(super) fn failure(
         let said = step.said.concat().replace(|char: char| char.is_ascii_digit(), "");
         write!(text, "{} {:?} {said}; ", step.hook, step.outcome).expect("a string grows");
     }
-    if !still_there.is_empty() {
-        text.push_str("a process survives");
-    }
+    text.push_str(match survived {
+        Some(Survived::StillThere(_)) => "a process survives",
+        Some(Survived::EndedLate(_)) => "a process has ended late",
+        None => "",
+    });
     text.push_str(address.unwrap_or_default());
     text
 }
@@ -69,7 +92,7 @@ mod tests {
             said: vec![said.to_owned()],
         };
         let took = Span::from_millis(took_ms);
-        failure(&DemoteOutcome { steps: vec![step], left: Vec::new(), took }, &[], None)
+        failure(&DemoteOutcome { steps: vec![step], left: Vec::new(), took }, None, None)
     }
 
     #[test]

@@ -8,7 +8,7 @@ use election::{Epoch, Moment, Span};
 use tokio::sync::watch;
 
 use super::addresses::removed;
-use super::attempts::failure;
+use super::attempts::{Survived, failure};
 use super::disks::{Disks, does_not_answer};
 use super::keepalived_state::KeepalivedState;
 use super::sequence::{DemoteLimit, run_demote, run_demote_again};
@@ -87,6 +87,7 @@ impl Transitions {
             let scripts = keepalived.borrow_mut().calls_to_demote(&config, facts.priority);
             let calls = plan(HookEvent::Demote, &hooks, &facts, None, &scripts);
             let failed = attempts.borrow().failed(epoch);
+            let held = survivors.still_there_at_once().await;
             let outcome = if failed == 0 {
                 lines::demoting(&transition, epoch, limit.urgent, calls.len());
                 run_demote(&runner, &calls, limits).await
@@ -97,18 +98,19 @@ impl Transitions {
             survivors.add_of(&outcome.steps);
             survivors.add(&outcome.left);
             tasks.after_hooks().await;
-            let still_there = survivors.still_there().await;
+            let held = [held, outcome.left.clone()].concat();
+            let survived = Survived::of(held, survivors.still_there().await);
             // In a planned demote, clients can use their connections until here.
             let address = removed(&network, epoch, &mut limit_of_addresses).await.err();
-            let success = outcome.all_ok() && still_there.is_empty() && address.is_none();
-            let address = address.as_deref();
+            let success = outcome.all_ok() && survived.is_none() && address.is_none();
+            let (survived, address) = (survived.as_ref(), address.as_deref());
             if success {
                 lines::demoted(&transition, epoch, &outcome, failed);
-            } else if attempts.borrow_mut().fail(epoch, failure(&outcome, &still_there, address)) {
+            } else if attempts.borrow_mut().fail(epoch, failure(&outcome, survived, address)) {
                 if failed > 0 {
                     lines::failed_hooks(&calls, &outcome);
                 }
-                lines::not_demoted(&transition, epoch, &outcome, &still_there, address);
+                lines::not_demoted(&transition, epoch, &outcome, survived, address);
             }
             let _ = outcomes.send(Outcome::Demoted { success });
         });

@@ -3,6 +3,7 @@
 use election::{Epoch, Moment};
 use tracing::{error, info};
 
+use super::attempts::Survived;
 use super::sequence::{DemoteOutcome, PromoteResult, tell};
 use crate::clock;
 use crate::hooks::plan::Call;
@@ -83,21 +84,28 @@ pub(super) fn failed_hooks(calls: &[Call], outcome: &DemoteOutcome) {
     }
 }
 
-/// Logs a demote that has failed: hooks have failed, processes of an earlier call are
-/// `still_there`, or a virtual `address` may still be set.
+/// Logs a demote that has failed: hooks have failed, processes of an earlier call have
+/// `survived`, or a virtual `address` may still be set.
 pub(super) fn not_demoted(
     boss_transition: &str,
     epoch: Epoch,
     outcome: &DemoteOutcome,
-    still_there: &[i32],
+    survived: Option<&Survived>,
     address: Option<&str>,
 ) {
-    if !still_there.is_empty() {
-        error!(
+    match survived {
+        Some(Survived::StillThere(pids)) => error!(
             boss_transition,
             message_id = journal::HOOK_SURVIVES,
-            "processes of killed hooks still exist and may be active: {still_there:?} (see ps -l)"
-        );
+            "processes of killed hooks still exist and may be active: {pids:?} (see ps -l)"
+        ),
+        Some(Survived::EndedLate(pids)) => error!(
+            boss_transition,
+            message_id = journal::HOOK_SURVIVES,
+            "processes of killed hooks have ended late, and may have acted after the demote hooks: \
+             {pids:?}. The demote is repeated"
+        ),
+        None => {}
     }
     if let Some(why) = address {
         error!(

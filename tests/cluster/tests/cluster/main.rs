@@ -23,6 +23,7 @@ mod fence;
 mod first_release;
 mod frozen;
 mod health_checks;
+mod held_hooks;
 mod hooks;
 mod hooks_under_fire;
 mod http;
