@@ -26,7 +26,8 @@ const DUMPING: [Signal; 10] = [
 /// From now on, each of these signals still ends the process, unless it was ignored.
 pub(super) fn begin() {
     // After an overflow of the stack, the handler needs the other one that each thread has.
-    let flags = SaFlags::SA_RESETHAND | SaFlags::SA_NODEFER | SaFlags::SA_ONSTACK;
+    // SA_RESETHAND would let a second thread that crashes begin a dump before the handler has run.
+    let flags = SaFlags::SA_NODEFER | SaFlags::SA_ONSTACK;
     let action = SigAction::new(SigHandler::Handler(die), flags, SigSet::empty());
     for signal in DUMPING {
         // SAFETY: the handler only makes system calls, and the earlier action is never called.
@@ -43,8 +44,11 @@ pub(super) fn begin() {
 extern "C" fn die(signal: c_int) {
     // After an error, the process ends with a dump.
     let _ = set_dumpable(false);
-    // SAFETY: a handler may call this. The signal has its default action again.
-    unsafe { libc::raise(signal) };
+    // SAFETY: a handler may call these.
+    unsafe {
+        libc::signal(signal, libc::SIG_DFL);
+        libc::raise(signal);
+    }
     // The first process of a container survives that.
     let _ = set_dumpable(true);
 }
