@@ -82,7 +82,7 @@ pub struct Member {
     /// What is known of the store; `None` if the member is a server.
     #[serde(default)]
     pub store: Option<StoreStatus>,
-    /// The worst alarm that begins with its name; `None` if there is none.
+    /// Its worst alarm; `None` if there is none.
     #[serde(default)]
     pub alarm: Option<super::Alarm>,
 }

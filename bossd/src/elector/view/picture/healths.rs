@@ -125,7 +125,8 @@ impl Healths {
         self.last.get(member)?.health.since_s
     }
 
-    pub(super) fn alarms(&self, now: Moment) -> impl Iterator<Item = Alarm> {
+    /// Returns the alarms that are still valid, each with the member that has reported it.
+    pub(super) fn alarms(&self, now: Moment) -> impl Iterator<Item = (&str, Alarm)> {
         let shown = |name: &NodeId, word: &LastReport, alarm: &HealthAlarm| Alarm {
             level: if alarm.is_unsafe { Level::Unsafe } else { Level::Degraded },
             text: if word.link == LinkState::Lost {
@@ -141,7 +142,7 @@ impl Healths {
         let all = self.last.iter().filter(move |(_, word)| !is_outdated(word));
         all.flat_map(move |(name, word)| {
             let all = word.health.alarms.iter().chain(&word.health.addresses);
-            all.map(move |alarm| shown(name, word, alarm))
+            all.map(move |alarm| (name.as_str(), shown(name, word, alarm)))
         })
     }
 }
@@ -155,7 +156,7 @@ mod tests {
     }
 
     fn texts_at(healths: &Healths, now: Moment) -> Vec<String> {
-        healths.alarms(now).map(|alarm| alarm.text).collect()
+        healths.alarms(now).map(|(_, alarm)| alarm.text).collect()
     }
 
     #[test]

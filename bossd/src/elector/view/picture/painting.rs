@@ -1,6 +1,7 @@
-//! Composes the [`Status`] document: this node, alarms and the latest bosses. The members are in
-//! [`member`].
+//! Composes the [`Status`] document: the boss, the quorum and the latest bosses. Its other parts are
+//! in [`alarms`], [`member`] and [`this_node`].
 
+mod alarms;
 mod member;
 mod this_node;
 
@@ -12,16 +13,16 @@ use election::{
 
 use super::Background;
 use crate::clock;
-use crate::config::{canonical_of, differing_keys, is_of_members};
+use crate::config::{canonical_of, differing_keys};
 use crate::elector::peers::LinkStatus;
 use crate::elector::peers::health::{Health, HealthAlarm};
 use crate::elector::peers::presence::MOST_TROUBLES;
 use crate::elector::view::chronicle::cause;
 use crate::elector::view::versions::{versions, without_store};
 use crate::elector::view::votes::about_number;
-use crate::elector::view::{posture, roles, store_status};
+use crate::elector::view::{posture, roles};
 use crate::hooks::target::is_target;
-use crate::ipc::{Part, transition_id};
+use crate::ipc::transition_id;
 use crate::tls::identity;
 
 const VERSION: &str = env!("CARGO_PKG_VERSION");
@@ -102,8 +103,9 @@ impl Background {
         };
         status.alarms.extend(detached);
         let own = self.address_alarms(now, snapshot);
-        status.alarms.extend(own.iter().map(HealthAlarm::shown));
-        status.alarms.extend(self.healths.alarms(now));
+        let own = own.iter().map(|alarm| (snapshot.me.as_str(), alarm.shown()));
+        let reported: Vec<_> = own.chain(self.healths.alarms(now)).collect();
+        status.alarms.extend(reported.iter().map(|(_, alarm)| alarm.clone()));
         if snapshot.leader.is_some() {
             let short = self.short_roles.alarms(now, &state.timing, &status);
             status.alarms.extend(short);
@@ -112,7 +114,7 @@ impl Background {
             let others = self.told_troubles.iter().filter(|(name, _)| name != snapshot.me.as_str());
             status.alarms.extend(others.map(|(_, alarm)| alarm.shown()));
         }
-        posture::add_to_members(&mut status);
+        posture::add_to_members(&mut status, reported);
         status.posture = posture::judge(&status);
         if let Some(alarm) = self.worse_verdict(&status) {
             status.alarms.push(alarm);
@@ -212,65 +214,6 @@ impl Background {
     fn hook_count(&self) -> u32 {
         let runs = |file: &&HookFile| file.runs && !is_target(&file.hook);
         count(self.hooks.files.iter().filter(runs).count())
-    }
-
-    fn alarms(&self, now: Moment, snapshot: &Snapshot, links: &[LinkStatus]) -> Vec<model::Alarm> {
-        use model::Level::{Degraded, Unsafe};
-        let stuck = "the demote failed: the job may still be active there. If you end it by hand, say \
-                     so there with `bossd --clean-up --by-hand`";
-        let not_renewed = self.not_renewed.as_ref();
-        let not_renewed = not_renewed.map(|why| format!("its certificate was not renewed: {why}"));
-        let known = [
-            (Unsafe, snapshot.stuck.then(|| stuck.to_owned())),
-            (Unsafe, self.alarm.clone()),
-            // `explain` shows the first problem of a node that is not ready.
-            (Degraded, self.hooks.ready.clone().err()),
-            (Degraded, self.room.clone().err()),
-            (Degraded, self.fence_trouble.clone()),
-            (Degraded, not_renewed),
-            (Degraded, self.no_score(snapshot)),
-            (Degraded, self.no_address(snapshot)),
-        ];
-        // Without the copy, cluster.toml matters after the loss of the state directory.
-        let is_old = || self.file_differs(snapshot).iter().any(|key| is_of_members(key));
-        let troubles = self.troubles.iter().filter(|(part, _)| match part {
-            Part::SettingsCopy => is_old(),
-            Part::Store => store_status::is_read_by(&snapshot.me, &snapshot.state),
-            // A write that was refused is reported as such.
-            Part::Disk => snapshot.facts.disk_ok,
-            _ => true,
-        });
-        let troubles = troubles.map(|(_, text)| (Degraded, Some(text.clone())));
-        let told = known.into_iter().chain(troubles).chain(self.discovery_troubles());
-        let told = told.filter_map(|(level, text)| Some((level, text?)));
-        let (me, members) = (&snapshot.me, &snapshot.state.members);
-        let leader = snapshot.leader.as_ref().filter(|it| *it != me && members.has_vote(me));
-        let voters = links.iter().filter(|link| members.has_vote(&NodeId::new(&link.peer)));
-        let gaps = voters.filter_map(|link| self.presences.gap(now, leader?, link));
-        let told = told.chain(gaps.map(|text| (Degraded, text)));
-        let named = |(level, text)| model::Alarm { level, text: format!("{me}: {text}") };
-        let mut alarms: Vec<_> = told.map(named).collect();
-        for link in links {
-            if let Some(what) = &link.cut_off {
-                let peer = &link.peer;
-                let text = format!(
-                    "{peer} was cut off because it sent {what}: check bossd on {peer}, and \
-                     whether another machine has its key"
-                );
-                alarms.push(model::Alarm { level: Degraded, text });
-            }
-        }
-        alarms
-    }
-
-    /// Returns the ways in which this node cannot announce itself. A name server that does not
-    /// answer is no reason for an alarm, because connected members do not need it.
-    fn discovery_troubles(&self) -> impl Iterator<Item = (model::Level, Option<String>)> {
-        let ways = self.discovery.iter().filter(|way| way.by != "dns");
-        ways.filter_map(|way| {
-            let text = format!("cannot announce itself by {}: {}", way.by, way.trouble.as_ref()?);
-            Some((model::Level::Degraded, Some(text)))
-        })
     }
 }
 

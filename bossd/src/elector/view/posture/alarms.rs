@@ -1,5 +1,5 @@
-//! Finds what a member reports about itself among the alarms of a status. Each alarm begins with the
-//! name of its member.
+//! Finds what a member reports about itself among the alarms of a status. Most alarms begin with the
+//! name of their member.
 
 use control::model::{Alarm, Boss, Level, Phase, Status};
 
@@ -16,13 +16,20 @@ pub fn still_active<'s>(status: &'s Status, name: &str) -> Option<&'s str> {
     of_member(status, name, Level::Unsafe).filter(|_| !acts)
 }
 
-/// Gives each member the worst alarm that begins with its name. This includes those that the node that
-/// answers only tells the others.
-pub fn add_to_members(status: &mut Status) {
-    let own = super::of_this_node(status).into_iter().map(|(level, text)| Alarm { level, text });
-    let all: Vec<_> = status.alarms.iter().cloned().chain(own).collect();
-    for Alarm { level, text } in all {
-        let Some((name, _)) = text.split_once([' ', ':']) else { continue };
+/// Gives each member its worst alarm. An alarm belongs to the member whose name it begins with, and
+/// otherwise to its reporter, if `reported` has one. This includes those that the node that answers only
+/// tells the others.
+pub fn add_to_members(status: &mut Status, reported: Vec<(&str, Alarm)>) {
+    let me = status.node.clone();
+    let own = super::of_this_node(status).into_iter();
+    let own = own.map(|(level, text)| (me.as_str(), Alarm { level, text }));
+    let reported = reported.into_iter().chain(own).map(|(by, alarm)| (Some(by), alarm));
+    let all: Vec<_> = status.alarms.iter().map(|it| (None, it.clone())).chain(reported).collect();
+    for (reporter, Alarm { level, text }) in all {
+        let first = text.split_once([' ', ':']).map(|(word, _)| word);
+        let Some(name) = first.filter(|it| status.member(it).is_some()).or(reporter) else {
+            continue;
+        };
         let text = text.strip_prefix(&of_lost(name)).unwrap_or(&text);
         let text = text.strip_prefix(&format!("{name}: ")).unwrap_or(text);
         let Some(member) = status.members.iter_mut().find(|it| it.name == name) else { continue };
@@ -53,7 +60,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_member_has_the_worst_alarm_that_begins_with_its_name() {
+    fn a_member_has_the_worst_alarm_that_names_it_first_or_that_it_reports() {
         let golden = include_str!("../../../../../control/tests/status.json");
         let mut status: Status = serde_json::from_str(golden).expect("golden");
         let alarm = |level, text: &str| Alarm { level, text: text.to_owned() };
@@ -65,9 +72,13 @@ mod tests {
             alarm(Level::Unsafe, "gamma-2: the demote failed"),
             alarm(Level::Degraded, &format!("{}gamma: its disk is full", of_lost("gamma"))),
         ];
-        add_to_members(&mut status);
+        let conflict =
+            alarm(Level::Unsafe, "the address 192.0.2.10 of beta is also that of a host");
+        let cut_off = alarm(Level::Unsafe, "alpha was cut off");
+        add_to_members(&mut status, vec![("beta", conflict.clone()), ("gamma", cut_off)]);
         let of = |name| status.member(name).expect("a member").alarm.clone();
         assert_eq!(of("alpha"), Some(without));
+        assert_eq!(of("beta"), Some(conflict));
         assert_eq!(of("gamma"), Some(alarm(Level::Degraded, "its disk is full")));
     }
 }

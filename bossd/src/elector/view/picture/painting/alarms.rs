@@ -1,0 +1,76 @@
+//! The alarms that this node raises itself. It shows them, and tells them to the other members.
+
+use control::model;
+use election::{Moment, NodeId, Snapshot};
+
+use crate::config::is_of_members;
+use crate::elector::peers::LinkStatus;
+use crate::elector::view::picture::Background;
+use crate::elector::view::store_status;
+use crate::ipc::Part;
+
+impl Background {
+    pub(super) fn alarms(
+        &self,
+        now: Moment,
+        snapshot: &Snapshot,
+        links: &[LinkStatus],
+    ) -> Vec<model::Alarm> {
+        use model::Level::{Degraded, Unsafe};
+        let stuck = "the demote failed: the job may still be active there. If you end it by hand, say \
+                     so there with `bossd --clean-up --by-hand`";
+        let not_renewed = self.not_renewed.as_ref();
+        let not_renewed = not_renewed.map(|why| format!("its certificate was not renewed: {why}"));
+        let known = [
+            (Unsafe, snapshot.stuck.then(|| stuck.to_owned())),
+            (Unsafe, self.alarm.clone()),
+            // `explain` shows the first problem of a node that is not ready.
+            (Degraded, self.hooks.ready.clone().err()),
+            (Degraded, self.room.clone().err()),
+            (Degraded, self.fence_trouble.clone()),
+            (Degraded, not_renewed),
+            (Degraded, self.no_score(snapshot)),
+            (Degraded, self.no_address(snapshot)),
+        ];
+        // Without the copy, cluster.toml matters after the loss of the state directory.
+        let is_old = || self.file_differs(snapshot).iter().any(|key| is_of_members(key));
+        let troubles = self.troubles.iter().filter(|(part, _)| match part {
+            Part::SettingsCopy => is_old(),
+            Part::Store => store_status::is_read_by(&snapshot.me, &snapshot.state),
+            // A write that was refused is reported as such.
+            Part::Disk => snapshot.facts.disk_ok,
+            _ => true,
+        });
+        let troubles = troubles.map(|(_, text)| (Degraded, Some(text.clone())));
+        let told = known.into_iter().chain(troubles).chain(self.discovery_troubles());
+        let told = told.filter_map(|(level, text)| Some((level, text?)));
+        let (me, members) = (&snapshot.me, &snapshot.state.members);
+        let leader = snapshot.leader.as_ref().filter(|it| *it != me && members.has_vote(me));
+        let voters = links.iter().filter(|link| members.has_vote(&NodeId::new(&link.peer)));
+        let gaps = voters.filter_map(|link| self.presences.gap(now, leader?, link));
+        let told = told.chain(gaps.map(|text| (Degraded, text)));
+        let named = |(level, text)| model::Alarm { level, text: format!("{me}: {text}") };
+        let mut alarms: Vec<_> = told.map(named).collect();
+        for link in links {
+            if let Some(what) = &link.cut_off {
+                let peer = &link.peer;
+                let text = format!(
+                    "{peer} was cut off because it sent {what}: check bossd on {peer}, and \
+                     whether another machine has its key"
+                );
+                alarms.push(model::Alarm { level: Degraded, text });
+            }
+        }
+        alarms
+    }
+
+    /// Returns the ways in which this node cannot announce itself. A name server that does not
+    /// answer is no reason for an alarm, because connected members do not need it.
+    fn discovery_troubles(&self) -> impl Iterator<Item = (model::Level, Option<String>)> {
+        let ways = self.discovery.iter().filter(|way| way.by != "dns");
+        ways.filter_map(|way| {
+            let text = format!("cannot announce itself by {}: {}", way.by, way.trouble.as_ref()?);
+            Some((model::Level::Degraded, Some(text)))
+        })
+    }
+}
