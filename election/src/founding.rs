@@ -115,9 +115,15 @@ impl Node {
             }
             let snapshot = self.snapshot(now);
             let mut others = state.members.iter().filter(|(name, _)| *name != me);
-            if let Some(why) = others.find_map(|(name, _)| snapshot.sign_of_life(name)) {
+            let alive = others.find_map(|(name, it)| Some((it, snapshot.sign_of_life(name)?)));
+            if let Some((other, why)) = alive {
                 let remedy = "Bring the others back if you can, otherwise stop bossd there first";
-                return refused(format!("{why}. {remedy}"));
+                // The reason about a record has its own remedy.
+                return refused(if other.address.is_store() {
+                    why
+                } else {
+                    format!("{why}. {remedy}")
+                });
             }
         }
         // A voter has to have asked the others for a quorum since it started or lost its leader. One whose

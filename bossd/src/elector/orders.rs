@@ -251,7 +251,8 @@ impl Forwards {
         if let Some(refusal) = full.judge(&order, &before, &mut node.preview(now, &order)) {
             return CommandOutcome::Answered(Err(refusal));
         }
-        let done = done(&order, &before);
+        let mut done = done(&order, &before);
+        done.text.extend(full.needed_vote(&order, &before));
         self.next += 1;
         let id = self.next;
         match node.handle_command(now, id, order) {

@@ -1,5 +1,6 @@
 //! Refuses an operator's command that a full or read-only disk would turn into a loss of the boss. The
-//! core learns of such a disk only when a write has failed, and the boss has demoted by then.
+//! core learns of such a disk only when a write has failed, and the boss has demoted by then. It also
+//! warns of a drain that leaves no vote to spare.
 
 use control::interface::{Refusal, RefusalKind};
 use election::{Command, NodeId, Preview, Snapshot};
@@ -56,8 +57,22 @@ impl FullDisks {
         Some(refusal)
     }
 
-    /// Returns the reason if the voters that can write are no quorum, and some have a full disk.
-    fn lacks_votes(&self, full: &[&NodeId], leader: &Snapshot) -> Option<String> {
+    /// Returns the clause for a drain of a node whose vote is needed because others are missing. An
+    /// operator drains a server to stop it.
+    pub(super) fn needed_vote(&self, command: &Command, leader: &Snapshot) -> Option<String> {
+        let Command::Drain { node, .. } = command else { return None };
+        let (there, lost) = self.there_and_lost(leader);
+        let is_needed = there.contains(&node) && there.len() <= leader.state.members.quorum();
+        (is_needed && !lost.is_empty()).then(|| {
+            format!(
+                ". Do not stop {node} now: without {}, the cluster needs its vote for a boss",
+                joined(&lost)
+            )
+        })
+    }
+
+    /// Returns the voters whose vote the leader has, and the others.
+    fn there_and_lost<'s>(&self, leader: &'s Snapshot) -> (Vec<&'s NodeId>, Vec<&'s NodeId>) {
         let members = &leader.state.members;
         let is_there = |name: &&NodeId| {
             let is_store = members.store().is_some_and(|(store, _)| store == *name);
@@ -68,14 +83,17 @@ impl FullDisks {
                 .is_some_and(|it| it.incarnation.zip(bound).is_none_or(|(it, bound)| it == bound));
             **name == leader.me || (is_connected && !(is_store && self.other_lacks_store))
         };
-        let (there, lost): (Vec<_>, Vec<_>) = members.voting().partition(is_there);
+        members.voting().partition(is_there)
+    }
+
+    /// Returns the reason if the voters that can write are no quorum, and some have a full disk.
+    fn lacks_votes(&self, full: &[&NodeId], leader: &Snapshot) -> Option<String> {
+        let members = &leader.state.members;
+        let (there, lost) = self.there_and_lost(leader);
         let (full, able): (Vec<_>, Vec<_>) = there.into_iter().partition(|it| full.contains(it));
         if able.len() >= members.quorum() || full.is_empty() {
             return None;
         }
-        let joined = |names: &[&NodeId]| {
-            names.iter().map(|name| name.as_str()).collect::<Vec<_>>().join(", ")
-        };
         let and_lost = if lost.is_empty() {
             String::new()
         } else {
@@ -89,6 +107,10 @@ impl FullDisks {
             members.quorum()
         ))
     }
+}
+
+fn joined(names: &[&NodeId]) -> String {
+    names.iter().map(|name| name.as_str()).collect::<Vec<_>>().join(", ")
 }
 
 /// Takes the nodes with a full disk out of the successors. Returns a refusal if that leaves none.

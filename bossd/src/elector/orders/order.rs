@@ -252,20 +252,29 @@ pub(super) fn done(command: &Command, before: &Snapshot) -> Done {
         Command::Confirm { node } => {
             (format!("{node} is confirmed to be off; no node was waiting for it"), None)
         }
-        Command::FoundAnew { .. } => (
-            format!(
-                "{} is the only member of the cluster now, and becomes boss when a fence window is \
-                 over. To add the others again, see MEMBERS AND ADDRESSES in bossd(8)",
-                before.me
-            ),
-            None,
-        ),
+        Command::FoundAnew { .. } => (founded_anew(before), None),
         Command::Member(change) => members::done(change, &before.state.members),
         Command::SetMemberChanges(changes) => (members::allowed(*changes).to_owned(), None),
         // No `ClusterCommand` becomes one of these.
         Command::Leave | Command::SetReady(_) | Command::SetHealth(_) => (String::new(), None),
     };
     Done { text, undo, epoch }
+}
+
+/// M7: the record in a store and one old server are a majority of the old cluster.
+fn founded_anew(before: &Snapshot) -> String {
+    let record = before.state.members.store().map(|(tie, _)| {
+        format!(
+            " If the record of {tie} exists or comes back, delete it before an old server starts: \
+             that server could become a second boss by it."
+        )
+    });
+    format!(
+        "{} is the only member of the cluster now, and becomes boss when a fence window is over.{} \
+         To add the others again, see MEMBERS AND ADDRESSES in bossd(8)",
+        before.me,
+        record.unwrap_or_default()
+    )
 }
 
 fn no_longer(was: bool) -> &'static str {

@@ -193,8 +193,9 @@ fn preview_command(
         return Ok(Err(Refusal::new(RefusalKind::Refused, text)));
     };
     let election::Preview { refused, boss, lets_go, successor, candidates } = foreseen;
-    let text = for_disks.as_ref().map_or(text, |refusal| refusal.text.clone());
+    let mut text = for_disks.as_ref().map_or(text, |refusal| refusal.text.clone());
     let refusal = refused.as_ref().map(order::refusal).or(for_disks);
+    text.extend(full.needed_vote(&wanted, &leader).filter(|_| refusal.is_none()));
     let paused = refused == Some(CommandError::Paused);
     let candidate = |(node, why_not): (NodeId, Option<String>)| {
         let why_not = why_not.or_else(|| paused.then(|| "the cluster is paused".to_owned()));

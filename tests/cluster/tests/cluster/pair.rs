@@ -218,6 +218,28 @@ fn a_store_that_is_away_matters_only_if_a_server_is_lost_too() {
 }
 
 #[test]
+fn orders_warn_of_a_store_that_is_away() {
+    let (store, mut bed, boss) = start();
+    let other = 1 - boss.index;
+    store.set(Mood::Away);
+    assert!(reload(&bed, boss.index).taken);
+    let warning = format!("Do not stop {} now: without {TIE},", bed.node(other).name);
+    until(&warning, || {
+        ctl(&bed, other, &["drain", "--dry-run"]).1.contains(&warning).then_some(())
+    });
+    let (code, said) = ctl(&bed, other, &["drain", "--wait"]);
+    assert!(code == Some(0) && said.contains(&warning), "{said}");
+
+    bed.host_dies(other);
+    nobody_acts(&mut bed);
+    let said = until("a new cluster", || {
+        let (code, said) = ctl(&bed, boss.index, &["force-new-cluster", "--confirm", "test"]);
+        (code == Some(0)).then_some(said)
+    });
+    assert!(said.contains("delete it before an old server starts"), "{said}");
+}
+
+#[test]
 fn a_boss_with_a_full_disk_hands_over_only_if_the_other_server_has_the_store() {
     let store = StoreServer::start();
     let mut bed = prepare(&store.address("web"));

@@ -123,3 +123,14 @@ fn the_refusal_of_the_core_comes_first() {
     let mut preview = Preview { refused: Some(CommandError::NoBoss), ..preview(true, &["alpha"]) };
     assert_eq!(full("alpha").judge(&to_alpha(), &leader(false), &mut preview), None);
 }
+
+#[test]
+fn a_drain_warns_if_the_vote_of_its_node_is_needed() {
+    let told = |name, leader| FullDisks::default().needed_vote(&drain(name, false), &leader);
+    assert_eq!(told("alpha", leader(true)), None);
+    assert_eq!(told("gamma", leader(false)), None, "it is lost already");
+    for name in ["alpha", "beta"] {
+        let told = told(name, leader(false)).expect("gamma is lost");
+        assert!(told.contains(&format!("Do not stop {name} now: without gamma,")), "{told}");
+    }
+}
