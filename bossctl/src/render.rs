@@ -100,8 +100,8 @@ fn whole(status: &Status, colour: bool, add_details: fn(&Status, &mut Page)) -> 
     table(status, &mut page);
     add_details(status, &mut page);
     for candidate in &status.candidates {
-        let (name, address) = (&candidate.name, &candidate.address);
-        page.item("new", &format!("{name} waits to be added: bossctl member add {name} {address}"));
+        let (name, command) = (&candidate.name, status.command_to_add(candidate));
+        page.item("new", &format!("{name} waits to be added: {command}"));
     }
     if !status.history.is_empty() {
         page.blank();

@@ -214,6 +214,15 @@ pub struct Alarm {
 }
 
 impl Status {
+    /// Returns the command that adds a node. Two servers with a record in a store have no vote left.
+    pub fn command_to_add(&self, JoinCandidate { name, address, .. }: &JoinCandidate) -> String {
+        let has_store = self.members.iter().any(|member| member.store.is_some());
+        let votes = |it: &&Member| it.store.is_none() && (it.voter || it.returns_as.is_some());
+        let is_full = has_store && self.members.iter().filter(votes).count() >= 2;
+        let kind = if is_full { " --kind observer" } else { "" };
+        format!("bossctl member add {name} {address}{kind}")
+    }
+
     pub fn member(&self, name: &str) -> Option<&Member> {
         self.members.iter().find(|member| member.name == name)
     }

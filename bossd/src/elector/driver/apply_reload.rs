@@ -13,7 +13,7 @@ use tracing::info;
 
 use super::Driver;
 use crate::clock;
-use crate::config::{can_be_applied, canonical_of, differences, is_order};
+use crate::config::{Attach, can_be_applied, canonical_of, differences, is_order};
 use crate::elector::control::{Access, ReloadRequest};
 use crate::elector::look_ups::LookUps;
 use crate::elector::prepare::{Before, Prepared, prepare};
@@ -164,6 +164,11 @@ impl Driver {
                 (
                     Effect::Cluster,
                     "the cluster's value applies until `bossctl apply` publishes the file's",
+                )
+            } else if self.background.config().node.attach == Attach::Follows {
+                (
+                    Effect::Cluster,
+                    "the cluster's members apply; if this observer reaches none of them, restart bossd",
                 )
             } else {
                 (

@@ -104,7 +104,10 @@ fn in_words(error: &io::Error) -> String {
     } else if let Some(why) = certificate_trouble(&text) {
         format!("its certificate {why}")
     } else if let Some(alert) = text.strip_prefix("received fatal alert: ") {
-        format!("it refuses the certificate of this server ({alert}): see `bossd --check` here")
+        format!(
+            "it refuses the certificate of this server ({alert}): see `bossd --check` here, and compare \
+             ca.crt on both"
+        )
     } else if text.starts_with("received corrupt message") {
         "it does not answer with TLS: is this the port of its section [[member]]?".to_owned()
     } else {

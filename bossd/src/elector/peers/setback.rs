@@ -64,7 +64,9 @@ impl Setback {
                 Some(why) => Self::Refused(format!("its certificate {why}")),
                 None => Self::Failed(format!("the connection to {peer} broke: {error}")),
             },
-            ConnectionError::Reset => Self::Failed(format!("{peer} restarted")),
+            ConnectionError::Reset => {
+                Self::Failed(format!("{peer} restarted, or had given up the connection"))
+            }
             ConnectionError::TimedOut => Self::Failed(unexplained(peer)),
             ConnectionError::VersionMismatch => {
                 Self::Failed(format!("{peer} speaks another version of QUIC"))

@@ -1,7 +1,7 @@
 //! Advice about the number of votes: what to do when a majority is lost, with two voters, and with
 //! other even numbers.
 
-use control::model::{Member, Status};
+use control::model::{Kind, Member, Status};
 
 use crate::elector::keepers::lost_state::LOST;
 
@@ -15,11 +15,20 @@ pub(super) fn advice(status: &Status) -> Option<String> {
             return Some(format!("two voters survive no loss: {} has no vote yet", third.name));
         }
         if quorum.voters == 2 && status.members.iter().any(|it| it.voter && it.store.is_some()) {
-            let text = "one server and a record survive no loss: add a second server, with \
-                        `bossctl token create --voter`";
-            return Some(text.to_owned());
+            let observer = status.members.iter().find(|it| it.kind == Kind::Observer);
+            let or =
+                observer.map(|it| format!(", or run `bossctl member set-kind {} voter`", it.name));
+            return Some(format!(
+                "one server and a record survive no loss: add a second server, with `bossctl token \
+                 create --voter`{}",
+                or.unwrap_or_default()
+            ));
         }
         return about_number(quorum.voters);
+    }
+    if former_cluster(status).is_some() {
+        // That says what to do.
+        return None;
     }
     if let Some(tie) = record_of_former_servers(status) {
         return Some(format!(
@@ -27,17 +36,16 @@ pub(super) fn advice(status: &Status) -> Option<String> {
              servers have lost /var/lib/boss\" in boss-witness(7)"
         ));
     }
-    // A pair starts only with both servers: a store has no vote in a cluster without a state.
     let has_started = status.this.state_version.index > 0;
-    let lacks_server =
-        status.members.iter().any(|it| it.voter && it.store.is_none() && !it.votes_now());
-    // N9: only both servers together give a vote to a record that has none.
     let can_return = |member: &Member| match &member.store {
+        // A pair starts only with both servers. N9: only a leader gives a vote to a record that has none.
         Some(store) => {
-            let has_vote = member.incarnation.is_some() && !store.broke_its_word;
-            has_started && (!lacks_server || (has_vote && !member.connected))
+            has_started
+                && member.incarnation.is_some()
+                && !store.broke_its_word
+                && !member.connected
         }
-        None => true,
+        None => !has_other_state(member),
     };
     let is_lost = |member: &&Member| member.voter && !member.votes_now() && can_return(member);
     let lost: Vec<_> = status.members.iter().filter(is_lost).map(|it| it.name.as_str()).collect();
@@ -48,11 +56,25 @@ pub(super) fn advice(status: &Status) -> Option<String> {
             // That alarm says what to do.
             return None;
         }
+        if lost.is_empty() || status.member(&status.node).is_some_and(|me| !me.voter) {
+            return Some(format!(
+                "{} has never heard from a leader: `bossctl status` on a voter says what is missing",
+                status.node
+            ));
+        }
         // There is no state with which a server could go on alone.
         return Some(format!(
             "the cluster has not started yet: run `systemctl start bossd` on {some}{names}, with the \
              cluster.toml of this server"
         ));
+    }
+    if lost.len() < missing as usize {
+        return Some(
+            "too few votes can come back, because only a majority gives a vote to a new state directory \
+             or a new record. Stop bossd on all servers but one that still has its state, and run \
+             `bossctl force-new-cluster` there: see \"A lost majority\" in bossd(8)"
+                .to_owned(),
+        );
     }
     let cannot_write = |it: &&Member| it.connected && it.vote_lost.as_deref() == Some(CANNOT_WRITE);
     let running = status.members.iter().filter(is_lost).filter(cannot_write);
@@ -69,13 +91,30 @@ pub(super) fn advice(status: &Status) -> Option<String> {
     ))
 }
 
+/// Returns the problem of an observer that reaches only voters with new state directories. If they have
+/// started a new cluster, its terms can be below those that the observer knows, so it ignores them.
+pub(super) fn former_cluster(status: &Status) -> Option<String> {
+    let me = status.member(&status.node).filter(|me| !me.voter && status.boss.is_none())?;
+    let servers = status.members.iter().filter(|it| it.voter && it.connected && it.store.is_none());
+    (servers.map(has_other_state).min() == Some(true)).then(|| {
+        format!(
+            "{0} reaches only voters with new state directories: see `bossctl status` on one of them. If \
+             that shows a boss, stop bossd on {0}, empty its state directory, and start it again",
+            me.name
+        )
+    })
+}
+
 /// Returns the name of the record of a pair whose servers have both lost their state directories.
 fn record_of_former_servers(status: &Status) -> Option<&str> {
     let (records, servers): (Vec<_>, Vec<_>) =
         status.members.iter().filter(|it| it.voter).partition(|it| it.store.is_some());
-    let is_new = |it: &&Member| it.vote_lost.as_ref().is_some_and(|why| why.contains(OTHER_STATE));
-    let record = records.first().filter(|_| servers.len() == 2 && servers.iter().all(is_new))?;
-    Some(&record.name)
+    let are_new = servers.len() == 2 && servers.into_iter().all(has_other_state);
+    Some(&records.first().filter(|_| are_new)?.name)
+}
+
+fn has_other_state(member: &Member) -> bool {
+    member.vote_lost.as_ref().is_some_and(|why| why.contains(OTHER_STATE))
 }
 
 /// Why the vote of a member with a full or broken disk does not count.
@@ -164,7 +203,7 @@ mod tests {
         let mut status = status(&["a", "b", "tie"], 1);
         status.members[2].store = Some(StoreStatus::default());
         status.members[0].vote_lost = Some(OTHER_STATE.to_owned());
-        assert!(advice(&status).expect("told").starts_with("bring back"));
+        assert!(advice(&status).expect("told").starts_with("bring back 1 of b, tie."));
         status.members[1].vote_lost = Some(OTHER_STATE.to_owned());
         assert!(advice(&status).expect("told").contains("Both servers have lost /var/lib/boss"));
     }
@@ -191,8 +230,39 @@ mod tests {
             assert!(told.starts_with("bring back b."), "{told}");
             status.members.remove(1);
             let told = advice(&status).expect("told");
-            assert!(told.starts_with("bring back tie."), "{told}");
+            assert!(told.starts_with("too few votes can come back"), "{told}");
         }
+        status.members.remove(1);
+        assert!(advice(&status).expect("told").starts_with("bring back tie."));
+    }
+
+    #[test]
+    fn a_server_with_a_new_state_directory_is_not_to_be_brought_back() {
+        let mut status = status(&["a", "b", "c"], 2);
+        (status.members[1].vote_lost, status.quorum.connected) = (Some(OTHER_STATE.to_owned()), 1);
+        assert!(advice(&status).expect("told").starts_with("bring back c."));
+        status.members[2] = Member { name: "c".to_owned(), ..status.members[1].clone() };
+        assert!(advice(&status).expect("told").starts_with("too few votes can come back"));
+    }
+
+    #[test]
+    fn an_observer_that_knows_a_former_cluster_is_not_told_to_found_another() {
+        let mut status = status(&["a", "b", "c"], 2);
+        (status.boss, status.quorum.connected, status.members[0].voter) = (None, 0, false);
+        "a".clone_into(&mut status.node);
+        assert_eq!(former_cluster(&status), None);
+        status.members[1].vote_lost = Some(OTHER_STATE.to_owned());
+        assert_eq!(advice(&status), None);
+        let told = crate::elector::view::posture::of_this_node(&status);
+        assert!(told.iter().any(|(_, it)| it.contains("empty its state directory")), "{told:?}");
+    }
+
+    #[test]
+    fn a_new_observer_does_not_know_whether_its_cluster_has_started() {
+        let mut status = status(&["a", "b", "c"], 1);
+        (status.this.state_version.index, status.members[0].voter) = (0, false);
+        "a".clone_into(&mut status.node);
+        assert!(advice(&status).expect("told").starts_with("a has never heard from a leader"));
     }
 
     #[test]
@@ -206,6 +276,14 @@ mod tests {
         let mut alone = status(&["a", "b"], 2);
         alone.members[1].store = Some(StoreStatus::default());
         assert!(advice(&alone).is_some_and(|text| text.contains("add a second server")));
+        let kind = control::model::Kind::Observer;
+        alone.members.push(Member {
+            name: "c".to_owned(),
+            kind,
+            voter: false,
+            ..alone.members[0].clone()
+        });
+        assert!(advice(&alone).is_some_and(|text| text.ends_with("set-kind c voter`")));
     }
 
     #[test]

@@ -39,8 +39,8 @@ pub(super) fn add(page: &mut Html, view: &View<'_>) {
     others(page, &counted);
     attached(page, &status.observers, view.now_s);
     for candidate in &status.candidates {
-        let (name, address) = (&candidate.name, &candidate.address);
-        let text = format!("{name} waits to be added: `bossctl member add {name} {address}`");
+        let (name, command) = (&candidate.name, status.command_to_add(candidate));
+        let text = format!("{name} waits to be added: `{command}`");
         page.raw("<p>").prose(&text).raw("</p>\n");
     }
     page.raw("</section>\n");

@@ -41,12 +41,17 @@ fn promise(about: &ExplainedNode<'_>, tie: &str, store: &StoreStatus) -> Option<
         return store.in_use.then(|| ground(About::Lease, "N5", Some(true), text));
     }
     // Otherwise the node follows a leader, which releases the record.
-    let waits = about.snapshot.leader.is_none() && *left_ms > 0;
+    let waits = about.snapshot.leader.is_none() && *left_ms > 0 && is_hidden(about, to);
     let text = format!(
         "{tie} has a promise to {to}, which may be the boss: it can vote for this node in {left} if \
          {to} does not renew the promise; the wait ends earlier when {to} is connected again"
     );
     waits.then(|| ground(About::Promise, "N2", Some(false), text))
+}
+
+/// Returns whether a server could be the boss without this node knowing it.
+fn is_hidden(about: &ExplainedNode<'_>, server: &str) -> bool {
+    about.status.member(server).is_none_or(|it| !it.connected)
 }
 
 /// Returns what the other server could do without the boss, if the store delays or prevents a failover.
@@ -81,7 +86,8 @@ pub(super) fn condition(about: &ExplainedNode<'_>, next: &str) -> Option<String>
 pub(super) fn promised_away(about: &ExplainedNode<'_>) -> Option<String> {
     let (tie, store) = store_status::of(about.status)?;
     let me = &about.status.node;
-    let promise = store.promise.as_ref().filter(|it| it.to != *me && it.left_ms > 0)?;
+    let promise = store.promise.as_ref().filter(|it| it.to != *me && it.left_ms > 0);
+    let promise = promise.filter(|it| is_hidden(about, &it.to))?;
     Some(format!(
         "{me} could become boss only if {} stops renewing its promise in {}",
         promise.to, tie.name
@@ -112,9 +118,13 @@ mod tests {
 
     /// Explains beta, which has lost alpha. Gamma is a store.
     fn beta(store: StoreStatus) -> Explanation {
+        beta_with(store, false)
+    }
+
+    fn beta_with(store: StoreStatus, is_connected: bool) -> Explanation {
         let mut picture = beta_follows_alpha();
         let status: &mut Status = picture.status_mut();
-        status.boss = None;
+        (status.boss, status.members[0].connected) = (None, is_connected);
         status.members[2].store = Some(store);
         picture.snapshot.leader = None;
         explain(&picture, Moment::default(), "beta").expect("a member")
@@ -138,6 +148,8 @@ mod tests {
         let next = beta(promise("alpha", 7_000)).if_lost;
         assert!(next.contains("only if alpha stops renewing its promise in gamma"), "{next}");
         assert_eq!(told(&beta(promise("alpha", 0)), "N2"), None, "it is over");
+        let back = beta_with(promise("alpha", 7_000), true);
+        assert!(told(&back, "N2").is_none() && !back.if_lost.contains("promise"), "{back:?}");
         let own = StoreStatus { in_use: true, ..promise("beta", 7_000) };
         assert_eq!(told(&beta(own), "N5").expect("told").0, Some(true));
     }

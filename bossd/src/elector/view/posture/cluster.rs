@@ -65,7 +65,7 @@ pub(super) fn boss(status: &Status, found: &mut Reasons) {
             found.push((Degraded, text));
             return;
         }
-        if status.moving {
+        if status.moving && !are_all_out_of_service(status) {
             let text = "the boss moves: the previous one has demoted, and the next one starts";
             found.push((Degraded, text.to_owned()));
             return;
@@ -108,6 +108,16 @@ pub(super) fn boss(status: &Status, found: &mut Reasons) {
     }
 }
 
+/// Returns whether each connected server that could be boss is drained or held off.
+fn are_all_out_of_service(status: &Status) -> bool {
+    let servers = status.members.iter().filter(|it| it.kind == Kind::Voter && it.connected);
+    servers.map(is_out_of_service).min() == Some(true)
+}
+
+fn is_out_of_service(member: &Member) -> bool {
+    member.drained.is_some() || member.held_off.as_ref().is_some_and(|it| !it.only_if_lost)
+}
+
 /// Checks whether another node could take over from the boss. With one voter, this was reported
 /// already.
 pub(super) fn successors(status: &Status, found: &mut Reasons) {
@@ -133,8 +143,7 @@ pub(super) fn successors_of<'s>(
     status.members.iter().filter(move |member| {
         member.kind == Kind::Voter
             && member.votes_now()
-            && member.drained.is_none()
-            && member.held_off.as_ref().is_none_or(|held_off| held_off.only_if_lost)
+            && !is_out_of_service(member)
             && member.hooks_ok != Some(false)
             && still_active(status, &member.name).is_none()
             && member.name != boss

@@ -51,6 +51,11 @@ fn without_quorum_or_boss_it_is_unsafe() {
     expect(&status, Unsafe, "no boss");
     status.moving = true;
     expect(&status, Degraded, "the boss moves");
+    let mut without_successor = status.clone();
+    for member in &mut without_successor.members {
+        member.drained = Some(control::model::Drained { reason: None, until_s: None });
+    }
+    expect(&without_successor, Unsafe, "no boss");
     status.moving = false;
     status.paused = Some(paused());
     expect(&status, Unsafe, "while paused (upgrade) no node becomes boss: `bossctl resume`");

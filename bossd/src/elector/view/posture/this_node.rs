@@ -10,6 +10,7 @@ use super::certificate::files_unused;
 use super::store_findings;
 use crate::config::{is_of_members, is_order};
 use crate::elector::view::roles::is_attached;
+use crate::elector::view::votes::former_cluster;
 
 /// Returns the problems of the node that answers, except its alarms. The other members receive them
 /// too.
@@ -50,6 +51,7 @@ pub fn of_this_node(status: &Status) -> Vec<(Level, String)> {
             ),
         ));
     }
+    found.extend(former_cluster(status).map(|text| (Degraded, text)));
     found.extend(store_findings::unusable(status));
     found.extend(store_findings::slow(status).filter(|(level, _)| *level == Degraded));
     found.extend(files_unused(status).map(|text| (Degraded, text)));
