@@ -69,12 +69,7 @@ pub(super) fn advice(status: &Status) -> Option<String> {
         ));
     }
     if lost.len() < missing as usize {
-        return Some(
-            "too few votes can come back, because only a majority gives a vote to a new state directory \
-             or a new record. Stop bossd on all servers but one that still has its state, and run \
-             `bossctl force-new-cluster` there: see \"A lost majority\" in bossd(8)"
-                .to_owned(),
-        );
+        return Some(without_way_back(status));
     }
     let cannot_write = |it: &&Member| it.connected && it.vote_lost.as_deref() == Some(CANNOT_WRITE);
     let running = status.members.iter().filter(is_lost).filter(cannot_write);
@@ -89,6 +84,31 @@ pub(super) fn advice(status: &Status) -> Option<String> {
         "bring back {some}{names}. Only if that is impossible for good, `bossctl force-new-cluster` \
          on a voter makes that server go on without them"
     ))
+}
+
+/// Returns what to do if the members that are lost are too few for a majority.
+fn without_way_back(status: &Status) -> String {
+    let new = status.members.iter().filter(|it| it.voter && has_other_state(it));
+    let new: Vec<_> = new.map(|it| it.name.as_str()).collect();
+    let names = new.join(", ");
+    let first = if new.is_empty() {
+        "Stop".to_owned()
+    } else if new.contains(&status.node.as_str()) {
+        format!(
+            "Put the earlier state directory of {names} back. Only if it is lost for good, stop"
+        )
+    } else {
+        format!(
+            "If `bossctl status` on {names} shows a boss, the cluster has started anew: empty the \
+             state directory here. Otherwise put the earlier one back there. Only if it is lost for \
+             good, stop"
+        )
+    };
+    format!(
+        "too few votes can come back, because only a majority gives a vote to a new state directory or \
+         a new record. {first} bossd on all servers but one that still has its state, and run `bossctl \
+         force-new-cluster` there"
+    )
 }
 
 /// Returns the problem of an observer that reaches only voters with new state directories. If they have
@@ -242,7 +262,13 @@ mod tests {
         (status.members[1].vote_lost, status.quorum.connected) = (Some(OTHER_STATE.to_owned()), 1);
         assert!(advice(&status).expect("told").starts_with("bring back c."));
         status.members[2] = Member { name: "c".to_owned(), ..status.members[1].clone() };
-        assert!(advice(&status).expect("told").starts_with("too few votes can come back"));
+        for (node, wanted) in
+            [("a", "status` on b, c shows a boss"), ("b", "directory of b, c back")]
+        {
+            node.clone_into(&mut status.node);
+            let told = advice(&status).expect("told");
+            assert!(told.contains(wanted), "{told}");
+        }
     }
 
     #[test]
