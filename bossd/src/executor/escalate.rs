@@ -6,6 +6,7 @@
 
 mod units;
 
+use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use election::{Epoch, Moment};
@@ -65,7 +66,8 @@ pub(super) async fn run(
                 answer.unwrap_or_else(|| (followers::name_by_unit(), Vec::new()));
             let followers = Followers::of(&target, &remembered);
             let ended = units::end(&target, followers, &facts.transition, limit, &spared).await;
-            let still_there = runner.survivors().still_there().await;
+            let survivors = runner.survivors();
+            let still_there = [survivors.still_there().await, survivors.outlived_demote()].concat();
             // The units do not have the virtual addresses.
             let removed = removed_by(&network, epoch, limit).await;
             let ended = ended.and_then(|what| survived_by(&still_there, what));
@@ -98,14 +100,15 @@ pub(super) async fn run(
 }
 
 /// Returns an error if processes of hooks have survived SIGKILL: they belong to no unit, and may
-/// still act.
-fn survived_by(still_there: &[i32], what: String) -> Result<String, String> {
-    if still_there.is_empty() {
+/// still act, or have acted after the demote hooks.
+fn survived_by(pids: &[i32], what: String) -> Result<String, String> {
+    if pids.is_empty() {
         return Ok(what);
     }
+    let pids = Vec::from_iter(BTreeSet::from_iter(pids));
     Err(format!(
         "{what}; but processes of hooks have survived SIGKILL and may still be active: \
-         {still_there:?} (see ps -l)"
+         {pids:?} (see ps -l)"
     ))
 }
 
@@ -161,13 +164,14 @@ async fn command(
 }
 
 /// Returns whether the command has demoted. Its processes that have survived SIGKILL may still act,
-/// so it has failed if there are any, and no later demote succeeds while they exist.
+/// so it has failed if there are any, and no later demote succeeds while they exist. The same holds for
+/// those of a promote, but not for a demote hook that hangs: the command takes its place.
 fn judge(outcome: &DemoteOutcome, survivors: &Survivors) -> Result<String, String> {
     survivors.add_of(&outcome.steps);
-    survivors.add(&outcome.left);
+    survivors.add_of_promote(&outcome.left);
     match outcome.steps.as_slice() {
         [step] if step.outcome.is_done() => survived_by(
-            &[outcome.left.as_slice(), step.left.as_slice()].concat(),
+            &[survivors.outlived_demote(), step.left.clone()].concat(),
             format!("{NAME} has demoted in place of the demote hooks: {step}"),
         ),
         steps => {

@@ -51,7 +51,7 @@ impl Leftovers {
     }
 
     pub(super) fn count_among(self, survivors: &Survivors) {
-        survivors.add(&self.survived);
+        survivors.add_of_promote(&self.survived);
         if let Some((search, pids)) = self.unread {
             for pid in pids {
                 await_unread(pid, &search, survivors);

@@ -1,7 +1,10 @@
 //! Processes of hooks that have survived SIGKILL. The kernel holds them, for example on a disk that
 //! hangs, and they may act as soon as it continues. While one of them exists, this node counts as
 //! active, even if all demote hooks have succeeded. The same applies while a search for such
-//! processes has not ended. A demote counts only if all of them were gone before its first hook.
+//! processes has not ended.
+//!
+//! X2: it is not enough that a process of a promote is gone after the demote hooks. Its last system call,
+//! such as a mount, may have taken effect after the hook that reverses it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -13,6 +16,7 @@ use super::tree::Watched;
 use crate::clock;
 use crate::executor::blocking::run_within;
 use crate::executor::transition::outcome::Step;
+use crate::hooks::plan::HookEvent;
 
 /// All clones share the same processes.
 #[derive(Debug, Clone, Default)]
@@ -28,6 +32,9 @@ struct Survivor {
     unread: BTreeSet<i32>,
     /// The searches that have not ended in time, by their numbers.
     searches: BTreeMap<u64, HeldUp>,
+    /// Those that may belong to a promote and have existed since the last demote began, even if they have
+    /// ended.
+    of_promote: BTreeSet<i32>,
 }
 
 #[derive(Debug)]
@@ -43,11 +50,40 @@ impl Survivors {
         self.lock().by_pid.extend(pids.iter().map(|pid| (*pid, None)));
     }
 
+    /// The same for processes that may belong to a promote.
+    pub fn add_of_promote(&self, pids: &[i32]) {
+        let mut known = self.lock();
+        known.by_pid.extend(pids.iter().map(|pid| (*pid, None)));
+        known.of_promote.extend(pids);
+    }
+
     /// Adds the processes that these calls left.
     pub fn add_of(&self, steps: &[Step]) {
         for step in steps {
-            self.add(&step.left);
+            if matches!(step.event, HookEvent::Promote | HookEvent::Reassert) {
+                self.add_of_promote(&step.left);
+            } else {
+                self.add(&step.left);
+            }
         }
+    }
+
+    /// Call this before the first hook of each attempt to demote. Its hooks reverse what the processes
+    /// that have ended by now have done.
+    pub async fn demote_begins(&self) {
+        let is_empty = self.lock().of_promote.is_empty();
+        if !is_empty {
+            self.after_a_look(GLANCE).await;
+        }
+        let Survivor { by_pid, searches, of_promote, .. } = &mut *self.lock();
+        of_promote.retain(|pid| by_pid.contains_key(pid));
+        // What a search has not killed yet can still act.
+        of_promote.extend(searches.values().map(|search| search.hook));
+    }
+
+    /// Returns the processes of a promote that have existed since [`Self::demote_begins`].
+    pub fn outlived_demote(&self) -> Vec<i32> {
+        self.lock().of_promote.iter().copied().collect()
     }
 
     /// Returns those that existed at the last look, and the hooks of the searches that have not
@@ -97,11 +133,6 @@ impl Survivors {
         self.after_a_look(PATIENCE).await
     }
 
-    /// The same, for a caller that cannot wait.
-    pub async fn still_there_at_once(&self) -> Vec<i32> {
-        self.after_a_look(GLANCE).await
-    }
-
     #[allow(clippy::disallowed_methods, reason = "the look is on a thread")]
     async fn after_a_look(&self, patience: Span) -> Vec<i32> {
         let is_empty = self.lock().by_pid.is_empty();
@@ -131,6 +162,7 @@ impl Survivors {
     pub(super) fn search_ended(&self, number: u64, left: &[i32]) {
         let mut known = self.lock();
         known.by_pid.extend(left.iter().map(|pid| (*pid, None)));
+        known.of_promote.extend(left);
         known.searches.remove(&number);
     }
 
@@ -178,6 +210,20 @@ mod tests {
         survivors.add_unread(7);
         let (left, ()) = tokio::join!(survivors.still_there(), async { survivors.was_read(7) });
         assert_eq!(left, [7]);
+    }
+
+    #[tokio::test]
+    async fn a_process_of_a_promote_that_ends_during_a_demote_counts_until_the_next_one() {
+        let (survivors, ended) = (Survivors::default(), i32::MAX);
+        survivors.demote_begins().await;
+        // The search before the first hook is slow, and a task ends late too.
+        survivors.search_goes_on(1, 40);
+        survivors.search_ended(1, &[ended]);
+        survivors.add(&[ended - 1]);
+        survivors.look();
+        assert_eq!((survivors.known(), survivors.outlived_demote()), (vec![], vec![ended]));
+        survivors.demote_begins().await;
+        assert!(survivors.outlived_demote().is_empty());
     }
 
     #[test]

@@ -6,6 +6,7 @@ use std::fmt::Write as _;
 use election::Epoch;
 
 use super::sequence::DemoteOutcome;
+use crate::executor::runner::survivors::Survivors;
 
 /// The attempts to demote one epoch.
 #[derive(Debug, Default)]
@@ -35,20 +36,18 @@ impl Attempts {
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Survived {
     StillThere(Vec<i32>),
-    /// These have ended during the attempt. Their last system call, such as a mount, may have taken
-    /// effect after the hook that would reverse it.
+    /// These belong to a promote, and have ended during the attempt.
     EndedLate(Vec<i32>),
 }
 
 impl Survived {
-    /// `held` are those that existed while a demote hook ran.
-    pub(super) fn of(mut held: Vec<i32>, still_there: Vec<i32>) -> Option<Self> {
+    pub(super) async fn among(survivors: &Survivors) -> Option<Self> {
+        let still_there = survivors.still_there().await;
         if !still_there.is_empty() {
             return Some(Self::StillThere(still_there));
         }
-        held.sort_unstable();
-        held.dedup();
-        (!held.is_empty()).then_some(Self::EndedLate(held))
+        let late = survivors.outlived_demote();
+        (!late.is_empty()).then_some(Self::EndedLate(late))
     }
 }
 

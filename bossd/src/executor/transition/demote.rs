@@ -87,7 +87,7 @@ impl Transitions {
             let scripts = keepalived.borrow_mut().calls_to_demote(&config, facts.priority);
             let calls = plan(HookEvent::Demote, &hooks, &facts, None, &scripts);
             let failed = attempts.borrow().failed(epoch);
-            let held = survivors.still_there_at_once().await;
+            survivors.demote_begins().await;
             let outcome = if failed == 0 {
                 lines::demoting(&transition, epoch, limit.urgent, calls.len());
                 run_demote(&runner, &calls, limits).await
@@ -96,10 +96,9 @@ impl Transitions {
             };
             times.borrow_mut().record(&outcome.steps);
             survivors.add_of(&outcome.steps);
-            survivors.add(&outcome.left);
+            survivors.add_of_promote(&outcome.left);
             tasks.after_hooks().await;
-            let held = [held, outcome.left.clone()].concat();
-            let survived = Survived::of(held, survivors.still_there().await);
+            let survived = Survived::among(&survivors).await;
             // In a planned demote, clients can use their connections until here.
             let address = removed(&network, epoch, &mut limit_of_addresses).await.err();
             let success = outcome.all_ok() && survived.is_none() && address.is_none();

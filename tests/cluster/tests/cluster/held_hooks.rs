@@ -3,10 +3,11 @@
 
 use std::fs;
 
-use harness::Bed;
+use harness::{Bed, until};
 
 use crate::bad_disk::FreezingDisk;
-use crate::hooks_under_fire::{does, jobs};
+use crate::demote_again::stuck;
+use crate::hooks_under_fire::{does, jobs, wrote};
 use crate::steps::with_long_window;
 use crate::with_script;
 
@@ -19,27 +20,77 @@ const CONTINUES: &str = "fsfreeze --unfreeze \"$d/disk\" || exit 0\n\
     while grep -qs ') [^Z] ' \"/proc/$(cat \"$d/held\")/stat\"; do sleep 0.01; done\n\
     ls \"$d/disk\" >\"$d/seen\"\n";
 
-#[test]
-fn a_promote_hook_that_acts_and_ends_during_the_demote_is_demoted_again() {
-    // A demote calls 60-share first, and then 50-job.
+/// Prepares three servers. Alpha is preferred, and its disk hangs. A demote calls 60-share first, and
+/// then 50-job.
+fn with_hanging_disk(test: &str) -> Option<(Bed, FreezingDisk)> {
     let mut plan = with_long_window(with_script(jobs(), "60-share", SHARE));
     plan.members[0].priority = 200;
     "3s".clone_into(&mut plan.members[0].hook_timeout);
-    let mut bed = Bed::prepare(&plan);
+    let bed = Bed::prepare(&plan);
     let at = bed.node(0).dir.join("disk");
     fs::create_dir(&at).expect("our own directory");
-    let disk = match FreezingDisk::mount(&at) {
-        Ok(disk) => disk,
-        Err(why) => return println!("SKIPPED a_promote_hook_that_acts_and_ends: {why}"),
-    };
+    let disk =
+        FreezingDisk::mount(&at).inspect_err(|why| println!("SKIPPED {test}: {why}")).ok()?;
     disk.set_frozen(true);
+    Some((bed, disk))
+}
+
+fn with_escalation(bed: &Bed) {
+    // [hooks] is the last section of the file.
+    let file = bed.node(0).dir.join("node.toml");
+    let lines = "on-fence-failure = \"command\"\nescalation-command = [\"/bin/true\"]\n\
+                 escalation-timeout = \"1s\"\n";
+    fs::write(&file, fs::read_to_string(&file).expect("ours") + lines).expect("ours");
+}
+
+fn is_active(bed: &Bed) -> bool {
+    bed.node(0).dir.join("disk/active").exists()
+}
+
+#[test]
+fn a_promote_hook_that_acts_and_ends_during_the_demote_is_demoted_again() {
+    let test = "a_promote_hook_that_acts_and_ends_during_the_demote";
+    let Some((mut bed, _disk)) = with_hanging_disk(test) else { return };
     does(&bed, 0, "demote", CONTINUES);
     bed.start_all().expect("started");
     let boss = bed.boss();
     assert_ne!(boss.name, "alpha");
-    let seen = fs::read_to_string(bed.node(0).dir.join("seen")).expect("alpha has demoted");
-    assert!(seen.contains("active"), "the held hook has not acted: {seen}");
-    assert!(!at.join("active").exists(), "its effect is active beside the next boss");
+    let seen = wrote(&bed, 0, "seen");
+    assert!(seen.iter().any(|name| name == "active"), "the held hook has not acted: {seen:?}");
+    assert!(!is_active(&bed), "its effect is active beside the next boss");
     bed.logged(0, "may have acted after the demote hooks");
     bed.judge(Some(&boss));
+}
+
+#[test]
+fn an_escalation_does_not_end_the_retries_while_a_promote_hook_is_held() {
+    let test = "an_escalation_does_not_end_the_retries";
+    let Some((mut bed, disk)) = with_hanging_disk(test) else { return };
+    with_escalation(&bed);
+    bed.start_all().expect("started");
+    let told = bed.logged(0, "in place of the demote hooks");
+    assert!(told.contains("survived SIGKILL"), "{told}");
+    stuck(&mut bed, 0, true);
+    disk.set_frozen(false);
+    until("the end of the held hook", || {
+        let stat = fs::read_to_string(format!("/proc/{}/stat", wrote(&bed, 0, "held").concat()));
+        stat.ok().is_none_or(|stat| stat.contains(") Z ")).then_some(())
+    });
+    stuck(&mut bed, 0, false);
+    assert!(!is_active(&bed), "no demote has followed its effect");
+}
+
+#[test]
+fn an_escalation_takes_the_place_of_a_demote_hook_that_is_held() {
+    let test = "an_escalation_takes_the_place_of_a_demote_hook";
+    let Some((mut bed, disk)) = with_hanging_disk(test) else { return };
+    disk.set_frozen(false);
+    with_escalation(&bed);
+    bed.start_all().expect("started");
+    assert_eq!(bed.boss().name, "alpha");
+    disk.set_frozen(true);
+    bed.set_isolated(0, true);
+    bed.logged(0, "still exist and may be active");
+    let told = bed.logged(0, "in place of the demote hooks");
+    assert!(!told.contains("survived SIGKILL"), "{told}");
 }
