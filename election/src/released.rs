@@ -121,8 +121,14 @@ impl Node {
     pub(crate) fn revoke_confirmation(&mut self, env: &Envelope, epoch: Epoch) {
         let node = (env.from.clone(), env.incarnation);
         let is_wrong = |released: &Released| released.epoch >= epoch && released.term < env.term;
-        let keeps = self.sabotage.is(Mutant::V7BelievesForEver);
-        if self.released.get(&node).is_some_and(is_wrong) && !keeps {
+        if self.released.get(&node).is_some_and(is_wrong) {
+            self.disbelieve(node, epoch);
+        }
+    }
+
+    /// V7: forgets the confirmation of a node that still acts in this epoch.
+    pub(crate) fn disbelieve(&mut self, node: (NodeId, Incarnation), epoch: Epoch) {
+        if !self.sabotage.is(Mutant::V7BelievesForEver) {
             self.released.remove(&node);
             self.note(Note::Disbelieved { node: node.0, epoch });
         }

@@ -1,6 +1,7 @@
 //! What the answers of the store change: what is known of the record, and what the promise in it permits
-//! this leader (N5, N9, N10).
+//! this leader (N5, N9, N10). A promise to another one can revoke a confirmation (V7).
 
+use crate::cluster_state::Held;
 use crate::id::{Incarnation, Term};
 use crate::message::Message;
 use crate::moment::{Moment, Span};
@@ -87,6 +88,10 @@ impl Proxy {
             self.broken = None;
         }
         self.seen = Some(next);
+        self.promises_to_confirmed = match confirmed_boss(&record, node) {
+            Some(_) => self.promises_to_confirmed.saturating_add(1),
+            None => 0,
+        };
         self.has_read(now, Found::Record(Known { tag, record, since: now }));
         // N5: the answer to this write was lost.
         let own = self.written.iter().find(|it| it.nonce == nonce);
@@ -171,6 +176,18 @@ impl Proxy {
         was_linked
     }
 
+    /// V7: revokes the confirmation of a boss that renews its promise. The first change that is read
+    /// may be older than the confirmation.
+    pub(super) fn doubt_confirmation(&mut self, node: &mut Node) {
+        let Found::Record(known) = &self.found else { return };
+        if self.promises_to_confirmed >= 2
+            && let Some(held) = confirmed_boss(&known.record, node)
+        {
+            self.promises_to_confirmed = 0;
+            node.disbelieve((held.node.clone(), held.incarnation), held.epoch);
+        }
+    }
+
     /// N10: the promise to this leader has to stay until it is over.
     pub(super) fn judge(&mut self, now: Moment, node: &Node) {
         let Some(cover) = self.cover else { return };
@@ -216,6 +233,13 @@ impl Seen {
         let is_another = self.count == other.count && self.nonce != other.nonce;
         self.life == other.life && (self.count < other.count || is_another)
     }
+}
+
+/// Returns the claim in the record if that boss has the promise, and was confirmed to be off.
+fn confirmed_boss<'r>(record: &'r Record, node: &Node) -> Option<&'r Held> {
+    let promise = record.promise.as_ref()?;
+    let held = record.state.claim.held_by(&promise.to, promise.incarnation)?;
+    node.is_confirmed_off(held).then_some(held)
 }
 
 /// N5: for how long a promise of `span` covers the heartbeats of the leader that it is to. Another node

@@ -72,6 +72,8 @@ pub struct Proxy {
     /// N10: a life of the record that has no vote until a leader above this term has written it.
     pub(super) broken: Option<(Incarnation, Term)>,
     pub(super) seen: Option<Seen>,
+    /// V7: how many changes in a row had a promise to a boss that was confirmed to be off.
+    pub(super) promises_to_confirmed: u8,
     /// The life of the record that the node was told of.
     pub(super) linked: Option<Incarnation>,
     replies: Vec<Envelope>,
@@ -183,6 +185,7 @@ impl Proxy {
             begun: None,
             broken: None,
             seen: None,
+            promises_to_confirmed: 0,
             linked: None,
             replies: Vec::new(),
             last_id: draw(&mut random) >> 1,
@@ -249,6 +252,7 @@ impl Proxy {
             self.has_failed(now, late.write.is_some(), why);
         }
         self.judge(now, node);
+        self.doubt_confirmation(node);
         let told = self.tell(now, node);
         if self.may_ask(now, true) {
             self.answer_pre_vote(now, node);
