@@ -136,6 +136,8 @@ pub(super) struct Transitions {
     /// What the log says about them.
     attempts: Rc<RefCell<Attempts>>,
     facts: HookFacts,
+    /// `facts` still say why this node was promoted.
+    has_reason_of_promote: bool,
     /// The boss that the elector follows. `facts` can name an earlier one.
     followed: Option<String>,
 }
@@ -191,6 +193,7 @@ impl Transitions {
             failed_demotes: 0,
             attempts: Rc::default(),
             facts,
+            has_reason_of_promote: false,
             followed: None,
         }
     }
@@ -207,7 +210,19 @@ impl Transitions {
 
     /// Stores the latest facts about the cluster from the elector.
     pub(super) fn learn(&mut self, facts: HookFacts) {
-        self.facts = facts;
+        (self.facts, self.has_reason_of_promote) = (facts, false);
+    }
+
+    /// The same for the facts of a promote.
+    pub(super) fn learn_promote(&mut self, facts: HookFacts) {
+        (self.facts, self.has_reason_of_promote) = (facts, true);
+    }
+
+    /// Sets the reason of a demote, unless the elector has ordered it and told one.
+    pub(super) fn explain_demote(&mut self, reason: String) {
+        if std::mem::take(&mut self.has_reason_of_promote) {
+            self.facts.reason = reason;
+        }
     }
 
     /// Returns this node's address in the cluster, if the last facts say that it is boss.

@@ -14,7 +14,7 @@ impl Daemon {
         self.elector_watch.heard(now);
         match message {
             ToExecutor::Promote { permit, facts } => {
-                self.transitions.learn(facts);
+                self.transitions.learn_promote(facts);
                 self.machine.borrow_mut().handle_permit(now, permit.into());
             }
             ToExecutor::CanBeBoss => {

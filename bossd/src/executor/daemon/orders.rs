@@ -5,14 +5,14 @@
 use std::io;
 use std::time::Duration;
 
-use election::{Epoch, ExecutorAlarm, Marker, Moment, Order, Permit, Span};
+use election::{Epoch, ExecutorAlarm, Marker, Moment, Order, Permit, Reason, Span};
 use tokio::sync::oneshot;
 use tracing::{debug, error, warn};
 
 use super::Daemon;
 use super::stop::Stopping;
 use crate::clock;
-use crate::ipc::{Part, ToElector};
+use crate::ipc::{Part, ToElector, reason_text};
 use crate::memory::NotInMemory;
 use crate::{journal, sysexits};
 
@@ -119,6 +119,7 @@ impl Daemon {
             Order::Promote { epoch } => self.transitions.promote(epoch),
             Order::Demote { epoch, limit, urgent } => {
                 self.tell(ToElector::Demoting { epoch: epoch.0 });
+                self.transitions.explain_demote(self.own_reason(urgent));
                 self.transitions.demote(epoch, limit, urgent);
             }
             Order::Escalate { epoch, limit } => {
@@ -145,6 +146,15 @@ impl Daemon {
                 }
                 self.transitions.start_follow();
             }
+        }
+    }
+
+    /// Returns the reason of a demote that the elector has not ordered.
+    fn own_reason(&self, urgent: bool) -> String {
+        match (urgent, &self.elector) {
+            (false, _) => reason_text(Reason::PromoteFailed),
+            (true, Some(_)) => reason_text(Reason::LeaseOver),
+            (true, None) => "the elector has ended".to_owned(),
         }
     }
 

@@ -13,6 +13,7 @@ mod confirm_dead;
 mod daemon_errors;
 mod deaths;
 mod demote_again;
+mod demote_reasons;
 mod disk;
 mod drain;
 mod election;
