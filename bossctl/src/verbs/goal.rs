@@ -1,7 +1,7 @@
 //! The goals of `--wait`: the status that a change is to reach, what is still missing, and a
 //! description of each step on the way.
 
-use control::model::{Boss, Kind, Phase, Status};
+use control::model::{Boss, Kind, Level, Phase, Status};
 
 /// The status to wait for.
 #[derive(Debug, PartialEq, Eq)]
@@ -34,7 +34,12 @@ impl Goal {
         match self {
             Self::OutOfService { node, after } => {
                 let node = node.as_ref().unwrap_or(&status.node);
-                out_of_service(status, node, *after).map_err(Missing::Yet)
+                let reached = out_of_service(status, node, *after).map_err(Missing::Yet)?;
+                let alarm = status.member(node).and_then(|member| member.alarm.as_ref());
+                Ok(match alarm.filter(|alarm| alarm.level == Level::Unsafe) {
+                    Some(alarm) => format!("{reached}. UNSAFE on {node}: {}", alarm.text),
+                    None => reached,
+                })
             }
             Self::Boss { node, after } => match acting_after(status, *after) {
                 Some(boss) if boss.node == *node => Ok(became(boss)),

@@ -3,7 +3,7 @@
 //! warns of a drain that leaves no vote to spare.
 
 use control::interface::{Refusal, RefusalKind};
-use election::{Command, NodeId, Preview, Snapshot};
+use election::{Command, Kind, NodeId, Preview, Snapshot};
 
 /// Why a node with such a disk is no successor.
 const UNFIT: &str = "its disk is full or read-only";
@@ -62,8 +62,12 @@ impl FullDisks {
     pub(super) fn needed_vote(&self, command: &Command, leader: &Snapshot) -> Option<String> {
         let Command::Drain { node, .. } = command else { return None };
         let (there, lost) = self.there_and_lost(leader);
-        let is_needed = there.contains(&node) && there.len() <= leader.state.members.quorum();
-        (is_needed && !lost.is_empty()).then(|| {
+        let members = &leader.state.members;
+        let is_needed = there.contains(&node) && there.len() <= members.quorum();
+        // Otherwise there is no boss after the drain anyway, unless a lost server is only cut off.
+        let is_voter = |it: &NodeId| members.find(it).is_some_and(|it| it.kind == Kind::Voter);
+        let has_other = there.iter().any(|it| *it != node && is_voter(it));
+        (is_needed && has_other && !lost.is_empty()).then(|| {
             format!(
                 ". Do not stop {node} now: without {}, the cluster needs its vote for a boss",
                 joined(&lost)

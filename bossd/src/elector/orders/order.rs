@@ -247,7 +247,10 @@ pub(super) fn done(command: &Command, before: &Snapshot) -> Done {
         Command::Resign { .. } => ("the boss resigns".to_owned(), None),
         Command::Switchover { to } => (format!("the boss hands over to {to}"), None),
         Command::Confirm { node } if before.is_waited_for(node) => {
-            (format!("{node} is confirmed to be off: no node waits for it any longer"), None)
+            let store = before.state.members.store();
+            let but = store.map(|(tie, _)| format!(", unless it has a promise in {tie}"));
+            let but = but.unwrap_or_default();
+            (format!("{node} is confirmed to be off: no node waits for it any longer{but}"), None)
         }
         Command::Confirm { node } => {
             (format!("{node} is confirmed to be off; no node was waiting for it"), None)

@@ -129,6 +129,9 @@ fn a_drain_warns_if_the_vote_of_its_node_is_needed() {
     let told = |name, leader| FullDisks::default().needed_vote(&drain(name, false), &leader);
     assert_eq!(told("alpha", leader(true)), None);
     assert_eq!(told("gamma", leader(false)), None, "it is lost already");
+    let mut alone = leader(true);
+    alone.peers[0].connected = false;
+    assert_eq!(told("beta", alone), None, "alpha may only be cut off, and then takes over");
     for name in ["alpha", "beta"] {
         let told = told(name, leader(false)).expect("gamma is lost");
         assert!(told.contains(&format!("Do not stop {name} now: without gamma,")), "{told}");

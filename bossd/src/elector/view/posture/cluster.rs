@@ -34,7 +34,9 @@ pub(super) fn quorum(status: &Status, found: &mut Reasons) {
     );
     if quorum.connected < quorum.needed {
         found.push((Unsafe, format!("no quorum: {figures}; {missing}")));
-        found.extend(advice(status).map(|advice| (Unsafe, advice)));
+        // The other server may be the boss, and then nothing has to be brought back.
+        let advice = advice(status).filter(|_| store_findings::hidden_boss(status).is_none());
+        found.extend(advice.map(|advice| (Unsafe, advice)));
         return;
     }
     match quorum.voters {
