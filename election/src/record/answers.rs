@@ -75,6 +75,8 @@ impl Proxy {
         if matches!(&self.found, Found::Record(known) if known.tag == tag) {
             // N2: it has not changed since the time that is known.
             (self.is_stale, self.read_at) = (false, Some(now));
+            // V7: the next change is newer than the confirmation.
+            self.promises_to_confirmed = u8::from(confirmed_boss(&record, node).is_some());
             return;
         }
         let next = Seen::of(&record);
@@ -176,7 +178,7 @@ impl Proxy {
         was_linked
     }
 
-    /// V7: revokes the confirmation of a boss that renews its promise. The first change that is read
+    /// V7: revokes the confirmation of a boss that renews its promise. What the first read finds
     /// may be older than the confirmation.
     pub(super) fn doubt_confirmation(&mut self, node: &mut Node) {
         let Found::Record(known) = &self.found else { return };

@@ -72,7 +72,7 @@ pub struct Proxy {
     /// N10: a life of the record that has no vote until a leader above this term has written it.
     pub(super) broken: Option<(Incarnation, Term)>,
     pub(super) seen: Option<Seen>,
-    /// V7: how many changes in a row had a promise to a boss that was confirmed to be off.
+    /// V7: how many different records with a promise to a boss were read since it was confirmed to be off.
     pub(super) promises_to_confirmed: u8,
     /// The life of the record that the node was told of.
     pub(super) linked: Option<Incarnation>,
