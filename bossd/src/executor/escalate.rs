@@ -51,6 +51,7 @@ pub(super) async fn run(
 ) {
     let Emergency { facts, config, limit, runner, network, acted_since_boot } = emergency;
     let epoch = Epoch(facts.epoch.unwrap_or_default());
+    runner.survivors().demote_begins().await;
     let ended = match &config.hooks.on_fence_failure {
         // The alarm was already raised, and nothing else is tried.
         OnFenceFailure::Alarm => None,

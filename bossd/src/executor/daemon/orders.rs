@@ -154,6 +154,7 @@ impl Daemon {
         match (urgent, &self.elector) {
             (false, _) => reason_text(Reason::PromoteFailed),
             (true, Some(_)) => reason_text(Reason::LeaseOver),
+            (true, None) if self.told_to_stop > 0 => reason_text(Reason::Leaving),
             (true, None) => "the elector has ended".to_owned(),
         }
     }

@@ -165,7 +165,7 @@ impl Direct {
             Vec::new()
         } else {
             let group = gate.group().await;
-            self.processes.kill(gate.pid, group, bystanders).await
+            self.processes.kill(gate.pid, group, bystanders, call.event).await
         };
         // A process that survives SIGKILL is not waited for. It is in `left`.
         if gate.child.id().is_some() && !left.contains(&gate.pid.cast_signed()) {

@@ -20,7 +20,7 @@ use tokio::sync::{mpsc, oneshot};
 use tokio::task::{LocalSet, spawn_local};
 
 use super::groups::Group;
-use super::survivors::Survivors;
+use super::survivors::{Survivors, Whose};
 use super::tree::orphans::TasksOf;
 use super::tree::searches::Searches;
 use super::tree::{Bystanders, Spared, UNTIL_KILL, Watched};
@@ -36,6 +36,9 @@ pub(super) struct HookProcesses {
     searches: Cell<u64>,
     /// The main process of the last hook. It stands for a search that has not ended.
     hook: Cell<i32>,
+    /// What the next search before the demote hooks may find, and the next one after them.
+    background: Cell<Whose>,
+    work: Cell<Whose>,
     /// The request to reap orphans is waiting.
     reaps: Arc<AtomicBool>,
 }
@@ -86,6 +89,8 @@ impl HookProcesses {
             survivors: Survivors::default(),
             searches: Cell::new(0),
             hook: Cell::new(std::process::id().cast_signed()),
+            background: Cell::default(),
+            work: Cell::default(),
             reaps: Arc::default(),
         })
     }
@@ -97,6 +102,8 @@ impl HookProcesses {
 
     /// As `Runner::promote_begins`.
     pub(super) fn promote_begins(&self) {
+        self.background.set(Whose::Promote);
+        self.work.set(Whose::Promote);
         self.tell(Searches::promote_begins);
     }
 
@@ -104,12 +111,12 @@ impl HookProcesses {
     pub(super) async fn demote_begins(&self, ends_background: bool, has: Span) -> Vec<i32> {
         let search =
             self.ask(move |searches| async move { searches.demote_begins(ends_background).await });
-        self.wait(search, self.patience_of(has)).await.unwrap_or_default()
+        self.wait(search, self.patience_of(has), self.background.take()).await.unwrap_or_default()
     }
 
     /// As `Runner::end_work`.
     pub(super) async fn end_work(&self, transition: &str, cut: impl Future) -> Vec<i32> {
-        let mut cut = pin!(cut);
+        let (mut cut, whose) = (pin!(cut), self.work.take());
         let is_urgent = tokio::select! {
             biased;
             _ = cut.as_mut() => true,
@@ -130,7 +137,7 @@ impl HookProcesses {
             }
         }
         drop(time);
-        self.wait(search, self.patience()).await.unwrap_or_default()
+        self.wait(search, self.patience(), whose).await.unwrap_or_default()
     }
 
     /// Call this before a hook starts, if its background processes are to end.
@@ -140,10 +147,10 @@ impl HookProcesses {
 
     /// Call this after that hook. Returns the processes of a demote that have survived SIGKILL.
     pub(super) async fn hook_ended(&self, call: &Call, succeeded: bool) -> Vec<i32> {
-        let call = call.clone();
+        let (call, whose) = (call.clone(), Whose::of(call.event));
         let search =
             self.ask(move |searches| async move { searches.hook_ended(&call, succeeded).await });
-        self.wait(search, self.patience()).await.unwrap_or_default()
+        self.wait(search, self.patience(), whose).await.unwrap_or_default()
     }
 
     /// Call this right before the hook with this main process starts. Returns the processes that are
@@ -158,7 +165,7 @@ impl HookProcesses {
         // A demote does not wait for a slow kernel.
         let is_demote = call.event == HookEvent::Demote;
         let patience = if is_demote { self.patience_of(has) } else { has.part(2) };
-        self.wait(search, patience).await
+        self.wait(search, patience, Whose::Others).await
     }
 
     /// Kills the process tree of a hook, and its control group. Returns the processes that have
@@ -168,11 +175,12 @@ impl HookProcesses {
         main: u32,
         group: Option<Arc<Group>>,
         bystanders: Bystanders,
+        event: HookEvent,
     ) -> Vec<i32> {
         let search = self.ask(move |searches| async move {
             searches.kill(main, group.as_deref(), &bystanders).await
         });
-        if let Some(left) = self.wait(search, self.patience()).await {
+        if let Some(left) = self.wait(search, self.patience(), Whose::of(event)).await {
             return left;
         }
         // The thread may not have sent a signal yet.
@@ -182,18 +190,20 @@ impl HookProcesses {
     }
 
     /// The same for a hook that runs as a unit.
-    pub(super) async fn kill_unit(&self, unit: &str, main: Watched) -> Vec<i32> {
+    pub(super) async fn kill_unit(&self, unit: &str, main: Watched, event: HookEvent) -> Vec<i32> {
         self.hook.set(main.pid());
         let unit = unit.to_owned();
         let search = self.ask(move |_| async move { Searches::kill_unit(&unit, main).await });
-        self.wait(search, self.patience()).await.unwrap_or_else(|| vec![main.pid()])
+        self.wait(search, self.patience(), Whose::of(event))
+            .await
+            .unwrap_or_else(|| vec![main.pid()])
     }
 
     /// As `Runner::end_worker`.
     pub(super) async fn end_worker(&self, whose: TasksOf, worker: Option<u32>) -> Vec<i32> {
         let search =
             self.ask(move |searches| async move { searches.end_worker(whose, worker).await });
-        self.wait(search, self.patience()).await.unwrap_or_default()
+        self.wait(search, self.patience(), Whose::Others).await.unwrap_or_default()
     }
 
     /// Reaps orphans of hooks that have ended.
@@ -250,13 +260,18 @@ impl HookProcesses {
 
     /// Returns the result of a search, or `None` if it does not come in time. The search then counts
     /// as a survivor until it ends.
-    async fn wait<T: SearchResult>(&self, mut search: Search<T>, patience: Span) -> Option<T> {
+    async fn wait<T: SearchResult>(
+        &self,
+        mut search: Search<T>,
+        patience: Span,
+        whose: Whose,
+    ) -> Option<T> {
         tokio::select! {
             biased;
             found = &mut search.answer => return found.ok(),
             _ = clock::pause(patience) => {}
         }
-        self.survivors.search_goes_on(search.number, self.hook.get());
+        self.survivors.search_goes_on(search.number, self.hook.get(), whose);
         // From here on the thread cannot reply, and records what it finds.
         search.answer.close();
         let found = search.answer.try_recv().ok()?;
@@ -299,7 +314,7 @@ mod tests {
             processes.tell(move |_| {
                 let _ = wait.recv();
             });
-            assert_eq!(processes.kill(main, None, bystanders).await, [pid]);
+            assert_eq!(processes.kill(main, None, bystanders, call.event).await, [pid]);
             assert_eq!(hook.wait().expect("ours").signal(), Some(9), "killed without the thread");
             assert_eq!(processes.survivors().still_there().await, [pid]);
             assert!(processes.before(main, &call).await.is_none(), "no other hook may start");
@@ -319,7 +334,7 @@ mod tests {
                 let _ = wait.recv();
             });
             for search in (1_000..).take(MOST) {
-                processes.survivors().search_goes_on(search, 1);
+                processes.survivors().search_goes_on(search, 1, Whose::Others);
             }
             processes.end_work("t", std::future::ready(())).await;
             assert_eq!(processes.survivors().searches(), MOST + 1, "it is still to be done");

@@ -42,6 +42,32 @@ struct HeldUp {
     /// The main process of the hook.
     hook: i32,
     since: Moment,
+    whose: Whose,
+}
+
+/// Whose processes a search may find.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Whose {
+    Promote,
+    #[default]
+    Others,
+}
+
+impl Whose {
+    /// A `reassert` sets up again what the promote has.
+    pub(super) fn of(event: HookEvent) -> Self {
+        match event {
+            HookEvent::Promote | HookEvent::Reassert => Self::Promote,
+            _ => Self::Others,
+        }
+    }
+}
+
+impl Survivor {
+    /// Returns the hooks of the searches that have not ended, and may find processes of a promote.
+    fn searched_promotes(&self) -> impl Iterator<Item = i32> {
+        self.searches.values().filter(|it| it.whose == Whose::Promote).map(|it| it.hook)
+    }
 }
 
 impl Survivors {
@@ -60,30 +86,33 @@ impl Survivors {
     /// Adds the processes that these calls left.
     pub fn add_of(&self, steps: &[Step]) {
         for step in steps {
-            if matches!(step.event, HookEvent::Promote | HookEvent::Reassert) {
-                self.add_of_promote(&step.left);
-            } else {
-                self.add(&step.left);
+            match Whose::of(step.event) {
+                Whose::Promote => self.add_of_promote(&step.left),
+                Whose::Others => self.add(&step.left),
             }
         }
     }
 
-    /// Call this before the first hook of each attempt to demote. Its hooks reverse what the processes
+    /// Call this before each attempt to demote, and before an escalation. That reverses what the processes
     /// that have ended by now have done.
     pub async fn demote_begins(&self) {
         let is_empty = self.lock().of_promote.is_empty();
         if !is_empty {
             self.after_a_look(GLANCE).await;
         }
-        let Survivor { by_pid, searches, of_promote, .. } = &mut *self.lock();
-        of_promote.retain(|pid| by_pid.contains_key(pid));
+        let mut known = self.lock();
+        let exists = |pid: &i32| known.by_pid.contains_key(pid) || known.unread.contains(pid);
+        let existing = known.of_promote.iter().copied().filter(exists);
         // What a search has not killed yet can still act.
-        of_promote.extend(searches.values().map(|search| search.hook));
+        known.of_promote = existing.chain(known.searched_promotes()).collect();
     }
 
     /// Returns the processes of a promote that have existed since [`Self::demote_begins`].
     pub fn outlived_demote(&self) -> Vec<i32> {
-        self.lock().of_promote.iter().copied().collect()
+        let known = self.lock();
+        let all: BTreeSet<_> =
+            known.of_promote.iter().copied().chain(known.searched_promotes()).collect();
+        all.into_iter().collect()
     }
 
     /// Returns those that existed at the last look, and the hooks of the searches that have not
@@ -146,7 +175,9 @@ impl Survivors {
     /// Counts a process whose environment cannot be read, until [`Self::was_read`] is called. Returns
     /// `false` if it is counted already.
     pub fn add_unread(&self, pid: i32) -> bool {
-        self.lock().unread.insert(pid)
+        let mut known = self.lock();
+        known.of_promote.insert(pid);
+        known.unread.insert(pid)
     }
 
     pub fn was_read(&self, pid: i32) {
@@ -154,16 +185,17 @@ impl Survivors {
     }
 
     /// A search for the processes of this hook has not ended in time.
-    pub(super) fn search_goes_on(&self, number: u64, hook: i32) {
-        self.lock().searches.insert(number, HeldUp { hook, since: clock::now() });
+    pub(super) fn search_goes_on(&self, number: u64, hook: i32, whose: Whose) {
+        self.lock().searches.insert(number, HeldUp { hook, since: clock::now(), whose });
     }
 
     /// The search has ended. These processes have survived SIGKILL.
     pub(super) fn search_ended(&self, number: u64, left: &[i32]) {
         let mut known = self.lock();
         known.by_pid.extend(left.iter().map(|pid| (*pid, None)));
-        known.of_promote.extend(left);
-        known.searches.remove(&number);
+        if known.searches.remove(&number).is_none_or(|it| it.whose == Whose::Promote) {
+            known.of_promote.extend(left);
+        }
     }
 
     /// Returns the number of searches that have not ended in time.
@@ -217,7 +249,8 @@ mod tests {
         let (survivors, ended) = (Survivors::default(), i32::MAX);
         survivors.demote_begins().await;
         // The search before the first hook is slow, and a task ends late too.
-        survivors.search_goes_on(1, 40);
+        survivors.search_goes_on(1, 40, Whose::Promote);
+        assert_eq!(survivors.outlived_demote(), [40]);
         survivors.search_ended(1, &[ended]);
         survivors.add(&[ended - 1]);
         survivors.look();
@@ -226,11 +259,22 @@ mod tests {
         assert!(survivors.outlived_demote().is_empty());
     }
 
+    #[tokio::test]
+    async fn a_slow_search_for_a_demote_hook_does_not_count_but_an_unread_process_does() {
+        let survivors = Survivors::default();
+        survivors.search_goes_on(1, 40, Whose::Others);
+        survivors.add_unread(7);
+        survivors.demote_begins().await;
+        survivors.search_ended(1, &[40]);
+        survivors.was_read(7);
+        assert_eq!(survivors.outlived_demote(), [7]);
+    }
+
     #[test]
     fn a_search_counts_as_its_hook_until_it_ends_and_then_as_what_it_has_found() {
         let survivors = Survivors::default();
-        survivors.search_goes_on(1, 40);
-        survivors.search_goes_on(2, 40);
+        survivors.search_goes_on(1, 40, Whose::Others);
+        survivors.search_goes_on(2, 40, Whose::Others);
         survivors.search_ended(1, &[]);
         assert_eq!((survivors.known(), survivors.searches()), (vec![40], 1));
         assert!(survivors.lasting().is_empty(), "it may only be slow");

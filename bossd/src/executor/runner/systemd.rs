@@ -264,7 +264,7 @@ impl Systemd {
         let left = if nothing_is_left {
             Vec::new()
         } else {
-            self.processes().kill_unit(unit, process).await
+            self.processes().kill_unit(unit, process, call.event).await
         };
         let refusal = output.drain().await;
         match (cut, end) {

@@ -64,11 +64,7 @@ pub(in crate::executor) fn await_unread(pid: i32, search: &Environs, survivors: 
     let _ = thread::Builder::new().name("environs".to_owned()).spawn(move || answer.send(read()));
     spawn_local(async move {
         match is_found.await {
-            Ok(true) => {
-                let left = kill_trees(vec![pid], Spared::default()).await;
-                // It may be a promote hook, which could act until now.
-                survivors.add_of_promote(&[left, vec![pid]].concat());
-            }
+            Ok(true) => survivors.add_of_promote(&kill_trees(vec![pid], Spared::default()).await),
             Ok(false) => {}
             Err(_) => survivors.add(&[pid]),
         }

@@ -328,7 +328,7 @@ fn a_member_that_has_restarted_still_shows_the_alarm_of_a_lost_one() {
 
 #[test]
 fn a_drain_that_is_waited_for_tells_of_a_failed_demote() {
-    let mut bed = Bed::start(&jobs());
+    let mut bed = Bed::start(&with_long_window(jobs()));
     let boss = bed.boss();
     does(&bed, boss.index, "demote", "exit 1\n");
     let (code, said) = ctl(&bed, (boss.index + 1) % 3, &["drain", "--wait", &boss.name]);
