@@ -372,7 +372,7 @@ impl Transitions {
             term: known.term,
             current: known.current,
             current_address: known.current_address,
-            previous: known.previous,
+            previous: known.previous.filter(|_| event == HookEvent::Promote),
             reason: known.reason,
             urgent: false,
             deadline_ms: self.config.hooks.timeout.as_millis(),

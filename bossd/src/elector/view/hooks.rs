@@ -76,7 +76,8 @@ pub fn planned(picture: &Picture, event: HookEvent) -> Plan {
     }
     match event {
         HookEvent::Demote => notes.push(
-            "a demote calls the hooks that the last promote called; after a crash, it calls all"
+            "a demote calls the hooks that the last promote called, also if these are others now; \
+             after a crash, it calls all"
                 .to_owned(),
         ),
         HookEvent::Reassert => {

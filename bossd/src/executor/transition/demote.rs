@@ -43,6 +43,7 @@ impl Transitions {
             self.set_role(Role::Neither);
         }
         (self.promoted, self.reassert) = (None, None);
+        self.fault.demotes();
         let limit = DemoteLimit { deadline, urgent };
         if let Running::Demote { limit: current, .. } = &self.running {
             // This holds even if the task has just ended: see `finished`.

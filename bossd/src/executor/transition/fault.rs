@@ -20,6 +20,10 @@ const BETWEEN_CALLS: Span = Span::from_secs(1);
 #[derive(Debug, Default)]
 pub(super) struct FaultHooks {
     known: Illness,
+    /// They have to be told again: a call was interrupted, or this node has demoted since.
+    in_doubt: bool,
+    /// The last call was made while this node was boss.
+    was_boss: bool,
     /// What the running hooks are told.
     told: Option<Illness>,
     /// What they really know, if they have missed the last call.
@@ -34,12 +38,21 @@ pub(super) struct FaultHooks {
 impl FaultHooks {
     /// Returns whether the hooks do not know the present health yet.
     pub(super) fn is_waiting(&self) -> bool {
-        self.present != self.known
+        self.present != self.known || self.in_doubt
+    }
+
+    /// Handles a demote. Hooks that have heard of a fault with the state MASTER have kept the job.
+    pub(super) fn demotes(&mut self) {
+        self.in_doubt |= std::mem::take(&mut self.was_boss) && self.known != Illness::None;
     }
 
     /// Handles the end of hooks that only inform.
     pub(super) fn ended(&mut self, end: CallEnd) {
-        let Some(told) = self.told.take().filter(|_| end != CallEnd::Cancelled) else { return };
+        let Some(told) = self.told.take() else { return };
+        self.in_doubt = end == CallEnd::Cancelled;
+        if self.in_doubt {
+            return;
+        }
         let before = self.before_missed.unwrap_or(self.known);
         (self.known, self.before_missed) = (told, (end == CallEnd::Missed).then_some(before));
     }
@@ -64,7 +77,7 @@ impl Transitions {
         if self.fault.is_waiting() {
             self.interrupt_role();
         }
-        if illness == self.fault.known || !is_free {
+        if !self.fault.is_waiting() || !is_free {
             return;
         }
         let acting = self.acting(now);
@@ -75,6 +88,7 @@ impl Transitions {
         };
         if is_settled {
             (self.fault.told, self.fault.after) = (Some(illness), now.plus(BETWEEN_CALLS));
+            self.fault.was_boss = acting.is_some();
             let is_well = illness == Illness::None;
             let event = if is_well { HookEvent::Recover } else { HookEvent::Fault };
             self.tell_about_server(event, acting, health.reason());

@@ -29,6 +29,8 @@ pub(super) const BETWEEN_CALLS: Span = Span::from_secs(1);
 pub(super) struct MembersHooks {
     /// The list that they know: the first one, then that of the last call.
     known: Option<Vec<ListedMember>>,
+    /// Another list that some of them may know, because its call was interrupted.
+    interrupted: Option<Vec<ListedMember>>,
     /// The newest list, until its turn comes.
     waiting: Option<MembersCall>,
     /// The same, also after its turn.
@@ -54,9 +56,13 @@ impl MembersHooks {
     /// Handles the end of a call.
     pub(super) fn ended(&mut self, call: MembersCall, end: CallEnd) {
         if end == CallEnd::Cancelled {
+            if !changes(self.known.as_deref().unwrap_or_default(), &call.members).is_empty() {
+                self.interrupted = Some(call.members.clone());
+            }
             self.waiting.get_or_insert(call);
             return;
         }
+        self.interrupted = None;
         let before = self.known.replace(call.members);
         self.before_missed =
             self.before_missed.take().or(before).filter(|_| end == CallEnd::Missed);
@@ -71,8 +77,16 @@ impl MembersHooks {
 
     /// Returns whether the hooks still have to be told of a change.
     pub(super) fn is_waiting(&self) -> bool {
-        let known = self.known.as_deref().unwrap_or_default();
-        self.waiting.as_ref().is_some_and(|call| !changes(known, &call.members).is_empty())
+        self.waiting.as_ref().is_some_and(|call| !self.news(&call.members).is_empty())
+    }
+
+    /// Returns what is new in this list for any of the hooks.
+    fn news(&self, members: &[ListedMember]) -> Vec<String> {
+        let news = changes(self.known.as_deref().unwrap_or_default(), members);
+        match &self.interrupted {
+            Some(interrupted) if news.is_empty() => changes(interrupted, members),
+            _ => news,
+        }
     }
 
     /// Drops what is waiting, because the daemon stops.
@@ -117,7 +131,7 @@ impl Transitions {
             return;
         }
         let Some(call) = self.members.waiting.take() else { return };
-        let news = changes(self.members.known.as_deref().unwrap_or_default(), &call.members);
+        let news = self.members.news(&call.members);
         if news.is_empty() {
             return;
         }
@@ -125,7 +139,14 @@ impl Transitions {
         self.call_members(call, news.join("; "), acting);
     }
 
-    fn call_members(&mut self, call: MembersCall, reason: String, acting: Option<Epoch>) {
+    fn call_members(&mut self, mut call: MembersCall, reason: String, acting: Option<Epoch>) {
+        if acting.is_none() {
+            // The list may have waited for the demote.
+            call.facts = self.not_as_boss(call.facts);
+            for member in &mut call.members {
+                member.is_boss &= member.name != self.config.node.name.as_str();
+            }
+        }
         let epoch = acting.unwrap_or(Epoch(call.facts.epoch.unwrap_or_default()));
         let known = HookFacts { reason, ..call.facts.clone() };
         let state = self.state_now(acting);

@@ -27,6 +27,12 @@ impl Transitions {
         self.share_names(names);
     }
 
+    /// Returns the facts without a boss if they name this node.
+    pub(super) fn not_as_boss(&self, facts: HookFacts) -> HookFacts {
+        let names_me = facts.current.as_deref() == Some(self.config.node.name.as_str());
+        if names_me { HookFacts { current: None, current_address: None, ..facts } } else { facts }
+    }
+
     /// Returns the facts for an event that is no transition. They name no boss that is gone.
     pub(super) fn present_facts(&self, acting: Option<Epoch>, reason: String) -> HookFacts {
         let facts = HookFacts { reason, previous: None, ..self.facts.clone() };

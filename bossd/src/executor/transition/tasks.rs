@@ -17,6 +17,7 @@ use crate::executor::runner::Runner;
 use crate::executor::runner::tree::orphans::TasksOf;
 use crate::executor::worker::handle::WorkerOrders;
 use crate::executor::worker::messages::{Role, ToWorker};
+use crate::ipc::HookFacts;
 
 /// What the worker was told, and what it has answered.
 #[derive(Default)]
@@ -39,7 +40,14 @@ impl Transitions {
 
     /// Tells the worker, and each later one, what this node is now. Its tasks start and end with that.
     pub(super) fn set_role(&self, role: Role) {
-        let facts = Box::new(self.facts.clone());
+        // A task has the state MASTER if the facts name this node.
+        let facts = self.facts.clone();
+        let facts = Box::new(match role {
+            Role::Boss => facts,
+            Role::Follower | Role::Neither => {
+                HookFacts { previous: None, ..self.not_as_boss(facts) }
+            }
+        });
         self.tasks.worker.send(ToWorker::Role { role, facts });
         self.expect_tasks();
     }

@@ -9,6 +9,8 @@ use harness::{Bed, until};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
+use crate::hooks_under_fire::wrote;
+use crate::steps::has_let_go;
 use crate::three;
 
 /// Holds a lock as long as one of its processes lives. All nodes have the same files.
@@ -96,4 +98,28 @@ fn tasks_without_their_environment_end_with_a_worker_that_is_killed() {
     let runs =
         |pid: &&String| fs::read(format!("/proc/{pid}/cmdline")).is_ok_and(|it| !it.is_empty());
     assert_eq!(first.iter().filter(runs).count(), 0, "they run twice");
+}
+
+#[test]
+fn a_server_that_has_lost_its_lease_tells_no_task_that_it_is_the_boss() {
+    let mut bed = Bed::prepare(&three());
+    for index in 0..3 {
+        let (dir, told) = (&bed.node(index).dir, "$BOSS_STATE [$BOSS_CURRENT]");
+        let file = OpenOptions::new().append(true).open(dir.join("node.toml"));
+        let lines = format!(
+            "[[task]]\nname = \"look\"\nwhen = \"always\"\nevery = \"100ms\"\n\
+             run = [\"/bin/sh\", \"-c\", 'echo \"{told}\" >>{}/told']\n",
+            dir.display()
+        );
+        file.expect("there").write_all(lines.as_bytes()).expect("writable");
+    }
+    bed.start_all().expect("started");
+    let boss = bed.boss();
+    let is_told = |bed: &Bed, wanted: &str| {
+        until(wanted, || wrote(bed, boss.index, "told").pop().filter(|last| last == wanted));
+    };
+    is_told(&bed, &format!("MASTER [{}]", boss.name));
+    bed.set_isolated(boss.index, true);
+    has_let_go(&mut bed, boss.index);
+    is_told(&bed, "BACKUP []");
 }

@@ -128,3 +128,37 @@ fn a_demote_ends_the_fault_hooks_of_a_boss_which_are_called_again() {
         assert_eq!(queue.bench.lines("log"), told);
     });
 }
+
+#[test]
+fn a_fault_that_only_some_hooks_have_heard_is_followed_by_recover() {
+    run(async {
+        let mut queue = Queue::new(bench("[ $1 != fault ] || exec sleep 60"));
+        let mut health = ServerHealth::new(&queue.transitions.config);
+        queue.check(&mut health, "web", CheckState::Failing, 0);
+        queue.logged("fault FAULT").await;
+        queue.check(&mut health, "web", CheckState::Ok, 2);
+        queue.acts(true).await;
+        queue.health(&health, 4);
+        assert!(matches!(queue.next().await, Some(Outcome::Notified)));
+        queue.health(&health, 6);
+        assert!(queue.next().await.is_none(), "they know it now");
+        assert_eq!(queue.bench.lines("log"), ["fault FAULT", "promote MASTER", "recover MASTER"]);
+    });
+}
+
+#[test]
+fn a_boss_that_hands_over_long_after_its_fault_is_told_of_it_again() {
+    run(async {
+        let mut queue = Queue::new(bench(":"));
+        let mut health = ServerHealth::new(&queue.transitions.config);
+        queue.acts(true).await;
+        queue.check(&mut health, "web", CheckState::Failing, 0);
+        queue.health(&health, 3);
+        assert!(matches!(queue.next().await, Some(Outcome::Notified)));
+        queue.acts(false).await;
+        queue.health(&health, 5);
+        assert!(matches!(queue.next().await, Some(Outcome::Notified)));
+        let told = ["promote MASTER", "fault MASTER", "demote BACKUP", "fault FAULT"];
+        assert_eq!(queue.bench.lines("log"), told);
+    });
+}

@@ -109,3 +109,39 @@ fn a_follow_ends_members_hooks_and_a_hook_that_fails_changes_nothing() {
         assert!(queue.next().await.is_none(), "the failed call is not repeated");
     });
 }
+
+#[test]
+fn a_change_that_only_some_hooks_have_heard_is_taken_back() {
+    run(async {
+        let bench = Bench::new();
+        let hangs = "[ \"$BOSS_REASON\" != 'beta was lost' ] || exec sleep 60";
+        bench.hook("10-a", &format!("[ $1 = members ] || exit 0; {TELLS}; {hangs}"));
+        let mut queue = Queue::new(bench);
+        queue.members(Connected, Connected);
+        queue.members(Lost, Connected);
+        queue.logged("members beta was lost").await;
+        queue.members(Connected, Connected);
+        queue.follow("beta");
+        while queue.next().await.is_some() {}
+        queue.later(2);
+        assert!(matches!(queue.next().await, Some(Outcome::Notified)));
+        assert_eq!(queue.bench.lines("log")[1..], ["members beta is connected"]);
+    });
+}
+
+#[test]
+fn a_list_that_has_waited_for_a_demote_does_not_name_this_server_as_boss() {
+    run(async {
+        let bench = Bench::new();
+        bench.hook("10-a", "echo \"[$BOSS_CURRENT] ${BOSS_PRESENCE#*=}\" >>@/log");
+        let mut queue = Queue::new(bench);
+        let name = queue.transitions.config.node.name.to_string();
+        let facts = HookFacts { current: Some(name.clone()), ..queue.transitions.facts.clone() };
+        queue.transitions.set_members(facts.clone(), Vec::new());
+        let me = ListedMember { name, entry: String::new(), is_boss: true, presence: Connected };
+        queue.transitions.set_members(facts, vec![me]);
+        queue.later(1);
+        assert!(matches!(queue.next().await, Some(Outcome::Notified)));
+        assert_eq!(queue.bench.lines("log"), ["[] connected"]);
+    });
+}
