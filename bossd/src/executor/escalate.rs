@@ -51,7 +51,6 @@ pub(super) async fn run(
 ) {
     let Emergency { facts, config, limit, runner, network, acted_since_boot } = emergency;
     let epoch = Epoch(facts.epoch.unwrap_or_default());
-    runner.survivors().demote_begins().await;
     let ended = match &config.hooks.on_fence_failure {
         // The alarm was already raised, and nothing else is tried.
         OnFenceFailure::Alarm => None,
@@ -78,6 +77,8 @@ pub(super) async fn run(
             Some(Err(reboot(&facts, acted_since_boot, sys::reboot_now)))
         }
         OnFenceFailure::Command { argv, timeout } => {
+            // Unlike the stop of units, it takes the place of all hooks.
+            runner.survivors().demote_begins().await;
             // The command always gets its full time, even if the kill of the hooks has used some of
             // it.
             let limit = clock::now().plus(*timeout);

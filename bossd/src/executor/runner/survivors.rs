@@ -35,6 +35,9 @@ struct Survivor {
     /// Those that may belong to a promote and have existed since the last demote began, even if they have
     /// ended.
     of_promote: BTreeSet<i32>,
+    /// The hooks that stand for the searches for such processes that had not ended then. What a search has
+    /// not killed yet can still act.
+    searched_then: Vec<i32>,
 }
 
 #[derive(Debug)]
@@ -93,7 +96,7 @@ impl Survivors {
         }
     }
 
-    /// Call this before each attempt to demote, and before an escalation. That reverses what the processes
+    /// Call this before each attempt to demote, and before the escalation command. That reverses what the processes
     /// that have ended by now have done.
     pub async fn demote_begins(&self) {
         let is_empty = self.lock().of_promote.is_empty();
@@ -102,16 +105,15 @@ impl Survivors {
         }
         let mut known = self.lock();
         let exists = |pid: &i32| known.by_pid.contains_key(pid) || known.unread.contains(pid);
-        let existing = known.of_promote.iter().copied().filter(exists);
-        // What a search has not killed yet can still act.
-        known.of_promote = existing.chain(known.searched_promotes()).collect();
+        known.of_promote = known.of_promote.iter().copied().filter(exists).collect();
+        known.searched_then = known.searched_promotes().collect();
     }
 
     /// Returns the processes of a promote that have existed since [`Self::demote_begins`].
     pub fn outlived_demote(&self) -> Vec<i32> {
         let known = self.lock();
-        let all: BTreeSet<_> =
-            known.of_promote.iter().copied().chain(known.searched_promotes()).collect();
+        let earlier = known.of_promote.iter().chain(&known.searched_then).copied();
+        let all: BTreeSet<_> = earlier.chain(known.searched_promotes()).collect();
         all.into_iter().collect()
     }
 
@@ -268,6 +270,18 @@ mod tests {
         survivors.search_ended(1, &[40]);
         survivors.was_read(7);
         assert_eq!(survivors.outlived_demote(), [7]);
+    }
+
+    #[tokio::test]
+    async fn a_demote_hook_that_has_stood_for_a_search_does_not_become_part_of_the_promote() {
+        let (survivors, hook) = (Survivors::default(), std::process::id().cast_signed());
+        survivors.add(&[hook]);
+        survivors.search_goes_on(1, hook, Whose::Promote);
+        survivors.demote_begins().await;
+        survivors.search_ended(1, &[]);
+        assert_eq!(survivors.outlived_demote(), [hook]);
+        survivors.demote_begins().await;
+        assert!(survivors.outlived_demote().is_empty());
     }
 
     #[test]

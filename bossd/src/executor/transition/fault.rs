@@ -22,6 +22,8 @@ pub(super) struct FaultHooks {
     known: Illness,
     /// They have to be told again: a call was interrupted, or this node has demoted since.
     in_doubt: bool,
+    /// The call that was made for that reason was missed.
+    has_missed_doubt: bool,
     /// The last call was made while this node was boss.
     was_boss: bool,
     /// What the running hooks are told.
@@ -49,16 +51,20 @@ impl FaultHooks {
     /// Handles the end of hooks that only inform.
     pub(super) fn ended(&mut self, end: CallEnd) {
         let Some(told) = self.told.take() else { return };
-        self.in_doubt = end == CallEnd::Cancelled;
+        let was_in_doubt = std::mem::replace(&mut self.in_doubt, end == CallEnd::Cancelled);
         if self.in_doubt {
             return;
         }
+        self.has_missed_doubt = end == CallEnd::Missed && (was_in_doubt || self.has_missed_doubt);
         let before = self.before_missed.unwrap_or(self.known);
         (self.known, self.before_missed) = (told, (end == CallEnd::Missed).then_some(before));
     }
 
     pub(super) fn repeat_missed(&mut self) {
-        self.known = self.before_missed.take().unwrap_or(self.known);
+        if let Some(known) = self.before_missed.take() {
+            self.known = known;
+            self.in_doubt |= std::mem::take(&mut self.has_missed_doubt);
+        }
     }
 }
 

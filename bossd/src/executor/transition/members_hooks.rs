@@ -37,6 +37,8 @@ pub(super) struct MembersHooks {
     newest: Option<MembersCall>,
     /// The list that they really know, if they have missed the last call.
     before_missed: Option<Vec<ListedMember>>,
+    /// The same for `interrupted`.
+    interrupted_before_missed: Option<Vec<ListedMember>>,
     /// The earliest time for the next call.
     after: Moment,
     failing: Failing,
@@ -62,7 +64,8 @@ impl MembersHooks {
             self.waiting.get_or_insert(call);
             return;
         }
-        self.interrupted = None;
+        let interrupted = self.interrupted.take().or(self.interrupted_before_missed.take());
+        self.interrupted_before_missed = interrupted.filter(|_| end == CallEnd::Missed);
         let before = self.known.replace(call.members);
         self.before_missed =
             self.before_missed.take().or(before).filter(|_| end == CallEnd::Missed);
@@ -71,6 +74,7 @@ impl MembersHooks {
     pub(super) fn repeat_missed(&mut self) {
         if let Some(known) = self.before_missed.take() {
             self.known = Some(known);
+            self.interrupted = self.interrupted.take().or(self.interrupted_before_missed.take());
             self.waiting.clone_from(&self.newest);
         }
     }
@@ -139,19 +143,20 @@ impl Transitions {
         self.call_members(call, news.join("; "), acting);
     }
 
-    fn call_members(&mut self, mut call: MembersCall, reason: String, acting: Option<Epoch>) {
+    fn call_members(&mut self, call: MembersCall, reason: String, acting: Option<Epoch>) {
+        let (mut known, mut members) =
+            (HookFacts { reason, ..call.facts.clone() }, call.members.clone());
         if acting.is_none() {
             // The list may have waited for the demote.
-            call.facts = self.not_as_boss(call.facts);
-            for member in &mut call.members {
+            known = self.not_as_boss(known);
+            for member in &mut members {
                 member.is_boss &= member.name != self.config.node.name.as_str();
             }
         }
         let epoch = acting.unwrap_or(Epoch(call.facts.epoch.unwrap_or_default()));
-        let known = HookFacts { reason, ..call.facts.clone() };
         let state = self.state_now(acting);
         let mut facts = self.facts_of(known, HookEvent::Members, epoch, state);
-        let states = call.members.iter().map(|member| (member.name.clone(), member.state()));
+        let states = members.iter().map(|member| (member.name.clone(), member.state()));
         facts.presence = Some(states.collect());
         let failing = self.members.failing.clone();
         let cancel = self.inform(HookEvent::Members, facts, acting, failing);

@@ -14,7 +14,7 @@ use crate::with_script;
 /// The directory stands for a mount. Only alpha has the disk for it.
 const SHARE: &str = "#!/bin/sh\nd=${0%/*}/..\n[ -d \"$d/disk\" ] || exit 0\ncase $1 in\n\
     promote) echo $$ >\"$d/held\"; exec mkdir \"$d/disk/active\";;\n\
-    demote) [ ! -d \"$d/disk/active\" ] || rmdir \"$d/disk/active\";;\nesac\n";
+    demote) [ ! -d \"$d/disk/active\" ] || rmdir -v \"$d/disk/active\" >>\"$d/removed\";;\nesac\n";
 /// Lets the disk continue, and waits for the end of the hook that it has held.
 const CONTINUES: &str = "fsfreeze --unfreeze \"$d/disk\" || exit 0\n\
     while grep -qs ') [^Z] ' \"/proc/$(cat \"$d/held\")/stat\"; do sleep 0.01; done\n\
@@ -43,10 +43,6 @@ fn with_escalation(bed: &Bed) {
     fs::write(&file, fs::read_to_string(&file).expect("ours") + lines).expect("ours");
 }
 
-fn is_active(bed: &Bed) -> bool {
-    bed.node(0).dir.join("disk/active").exists()
-}
-
 #[test]
 fn a_promote_hook_that_acts_and_ends_during_the_demote_is_demoted_again() {
     let test = "a_promote_hook_that_acts_and_ends_during_the_demote";
@@ -57,7 +53,8 @@ fn a_promote_hook_that_acts_and_ends_during_the_demote_is_demoted_again() {
     assert_ne!(boss.name, "alpha");
     let seen = wrote(&bed, 0, "seen");
     assert!(seen.iter().any(|name| name == "active"), "the held hook has not acted: {seen:?}");
-    assert!(!is_active(&bed), "its effect is active beside the next boss");
+    let is_active = bed.node(0).dir.join("disk/active").exists();
+    assert!(!is_active, "its effect is active beside the next boss");
     bed.logged(0, "may have acted after the demote hooks");
     bed.judge(Some(&boss));
 }
@@ -77,7 +74,8 @@ fn an_escalation_does_not_end_the_retries_while_a_promote_hook_is_held() {
         stat.ok().is_none_or(|stat| stat.contains(") Z ")).then_some(())
     });
     stuck(&mut bed, 0, false);
-    assert!(!is_active(&bed), "no demote has followed its effect");
+    // Alpha may be the boss again by now.
+    assert!(!wrote(&bed, 0, "removed").is_empty(), "no demote has followed its effect");
 }
 
 #[test]

@@ -37,7 +37,7 @@ impl Queue {
     }
 
     /// Makes this node boss, or idle again.
-    async fn acts(&mut self, acts: bool) {
+    pub(super) async fn acts(&mut self, acts: bool) {
         if acts {
             self.permit(3);
             assert!(matches!(self.next().await, Some(Outcome::Promoted { success: true, .. })));

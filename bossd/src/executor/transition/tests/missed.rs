@@ -133,3 +133,37 @@ fn a_fault_is_repeated() {
         assert_eq!(queue.repeated().await, ["fault FAULT"]);
     });
 }
+
+#[test]
+fn the_call_that_takes_back_an_interrupted_change_of_the_members_is_repeated() {
+    run(async {
+        let bench = Bench::new();
+        let hangs = "case $BOSS_REASON in *lost) exec sleep 60;; esac";
+        bench.hook("10-a", &format!("[ $1 = follow ] || echo $BOSS_REASON >>@/log; {hangs}"));
+        let mut queue = Queue::new(bench);
+        queue.members(Connected, Connected);
+        queue.members(Lost, Connected);
+        queue.logged("beta was lost").await;
+        queue.members(Connected, Connected);
+        queue.follow("beta");
+        while queue.next().await.is_some() {}
+        queue.misses(|queue| queue.later(2)).await;
+        queue.later(4);
+        assert_eq!(queue.repeated().await, ["beta was lost", "beta is connected"]);
+    });
+}
+
+#[test]
+fn the_recover_after_an_interrupted_fault_is_repeated() {
+    run(async {
+        let mut queue = Queue::new(super::fault::bench("[ $1 != fault ] || exec sleep 60"));
+        let mut health = ServerHealth::new(&queue.transitions.config);
+        queue.check(&mut health, "web", CheckState::Failing, 0);
+        queue.logged("fault FAULT").await;
+        queue.check(&mut health, "web", CheckState::Ok, 2);
+        queue.acts(true).await;
+        queue.misses(|queue| queue.health(&health, 4)).await;
+        queue.health(&health, 6);
+        assert_eq!(queue.repeated().await[2..], ["recover MASTER"]);
+    });
+}
