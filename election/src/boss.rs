@@ -46,7 +46,7 @@ impl Phase {
     }
 
     /// Returns whether the executor holds a permit, or may hold one.
-    pub(crate) const fn has_permit(self) -> bool {
+    pub const fn has_permit(self) -> bool {
         matches!(self, Self::Promoting | Self::Boss | Self::Demoting)
     }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use control::model::{Level, Presence, Status};
 use election::{
-    ClusterId, Envelope, Message, Moment, NodeId, Phase, Snapshot, Span, Standing, Version,
+    Claim, ClusterId, Envelope, Message, Moment, NodeId, Phase, Snapshot, Span, Standing, Version,
 };
 
 use super::wire::{self, PassedOn, kind};
@@ -198,7 +198,13 @@ fn leader(cluster: ClusterId, snapshot: &Snapshot) -> Option<Envelope> {
     let (phase, epoch) = match (&snapshot.acting_leader, &snapshot.boss) {
         (Some((node, epoch, phase)), _) if *node == from => (*phase, Some(*epoch)),
         (_, Some((node, epoch))) if *node == from => (Phase::Boss, Some(*epoch)),
-        _ => (Phase::Waiting, None),
+        // The same as its own heartbeats say while it promotes or demotes.
+        _ => match &snapshot.state.claim {
+            Claim::Held(held) if leads && held.node == from && snapshot.phase.has_permit() => {
+                (snapshot.phase, Some(held.epoch))
+            }
+            _ => (Phase::Waiting, None),
+        },
     };
     // The version would make each new state a new heartbeat.
     let (version, promise) = (Version::default(), snapshot.state.timing.promise());
@@ -239,4 +245,30 @@ fn presence(status: &Status) -> (AbsencesAndAlarms, PresenceReport) {
     let report =
         PresenceReport { absent, changes: Vec::new(), troubles: troubles.clone(), verdict };
     ((names, troubles, verdict), report)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::elector::view::explain::tests::snapshot;
+
+    #[test]
+    fn a_leader_tells_its_observers_that_it_promotes_or_demotes() {
+        let mut snapshot = snapshot();
+        let Claim::Held(held) = snapshot.state.claim.clone() else { panic!("alpha is the boss") };
+        let members = snapshot.state.members.iter().map(|(name, member)| {
+            let incarnation = Some(held.incarnation);
+            (name.clone(), election::Member { incarnation, ..member.clone() })
+        });
+        let members = election::Members::new(members.collect::<Vec<_>>()).expect("valid");
+        Arc::make_mut(&mut snapshot.state).members = members;
+        (snapshot.me, snapshot.standing) = (held.node, Standing::Leader);
+        (snapshot.boss, snapshot.acting_leader) = (None, None);
+        for own in [Phase::Promoting, Phase::Demoting, Phase::Waiting] {
+            snapshot.phase = own;
+            let told = leader(ClusterId(1), &snapshot).expect("it leads").message;
+            let Message::Heartbeat { phase, epoch, .. } = told else { panic!("{told:?}") };
+            assert_eq!((phase, epoch), (own, (own != Phase::Waiting).then_some(held.epoch)));
+        }
+    }
 }
