@@ -1,7 +1,7 @@
 //! Whether this server takes part in the cluster, and whether it can work as a follower. The reasons
 //! are for people who wonder why a load balancer leaves this server out.
 
-use control::model::Kind;
+use control::model::{Kind, Phase};
 use election::{Snapshot, Span, Standing};
 
 use super::site::Shown;
@@ -42,7 +42,10 @@ pub fn not_following(shown: &Shown) -> Option<String> {
         return Some(format!("the check {} of {node} does not succeed", check.name));
     }
     match &status.boss {
-        Some(boss) if boss.node != *node => None,
+        Some(boss) if boss.node != *node => {
+            let is_idle = matches!(status.this.phase, Phase::Idle | Phase::Waiting);
+            (!is_idle).then(|| format!("the job may still be active on {node}"))
+        }
         Some(_) => Some(format!("{node} is the boss itself")),
         None => Some("there is no boss".to_owned()),
     }
@@ -122,7 +125,8 @@ mod tests {
 
     #[test]
     fn a_server_that_does_no_work_is_no_follower() {
-        let changes: [(Change, &str); 5] = [
+        let changes: [(Change, &str); 6] = [
+            (|picture| picture.status_mut().this.phase = Phase::Fencing, "may still be active"),
             (|picture| picture.status_mut().members[1].kind = Kind::Witness, "a witness"),
             (
                 |picture| {

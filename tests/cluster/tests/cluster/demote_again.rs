@@ -334,3 +334,18 @@ fn a_drain_that_is_waited_for_tells_of_a_failed_demote() {
     let (code, said) = ctl(&bed, (boss.index + 1) % 3, &["drain", "--wait", &boss.name]);
     assert!(code == Some(0) && said.contains(&format!("UNSAFE on {}: ", boss.name)), "{said}");
 }
+
+/// The elector keeps the lease meanwhile.
+#[test]
+fn no_script_takes_a_server_for_the_boss_after_the_death_of_its_executor() {
+    let mut bed = Bed::start(&jobs());
+    let boss = bed.boss();
+    let (epoch, index) = (boss.epoch.to_string(), boss.index);
+    let asserts = |bed: &Bed| ctl(bed, index, &["assert", "--epoch", &epoch]).0;
+    until("an assertion that holds", || (asserts(&bed) == Some(0)).then_some(()));
+    does(&bed, index, "demote", "echo x >>\"$d/tries\"; exit 1\n");
+    kill(bed.node(index).executor().expect("it runs"), Signal::SIGKILL).expect("killed");
+    until("a demote", || wrote(&bed, index, "tries").pop());
+    until("an assertion that fails", || (asserts(&bed) == Some(1)).then_some(()));
+    assert_ne!(ctl(&bed, index, &["wait", "--for", "boss", "--timeout", "0s"]).0, Some(0));
+}

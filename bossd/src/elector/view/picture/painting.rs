@@ -41,7 +41,7 @@ const GIVES_WAY: &str =
 impl Background {
     /// Composes the document.
     pub(super) fn status(&self, now: Moment, snapshot: &Snapshot, links: &[LinkStatus]) -> Status {
-        let state = &snapshot.state;
+        let (state, own_phase) = (&snapshot.state, self.own_phase(snapshot));
         let members: Vec<model::Member> = state
             .members
             .iter()
@@ -66,7 +66,7 @@ impl Background {
                 needed: count(state.members.quorum()),
                 connected: count(connected),
             },
-            boss: boss(snapshot, self.chronicle.acts_for(now)),
+            boss: boss(snapshot, own_phase, self.chronicle.acts_for(now)),
             reported_boss: self.reported_boss(now, snapshot, links),
             this: self.this_node(snapshot, &members),
             moving: is_moving(snapshot, self.chronicle.without(now)),
@@ -130,7 +130,7 @@ impl Background {
         snapshot: &Snapshot,
         links: &[LinkStatus],
     ) -> Option<model::ReportedBoss> {
-        if snapshot.leader.is_some() || boss(snapshot, None).is_some() {
+        if snapshot.leader.is_some() || boss(snapshot, snapshot.phase, None).is_some() {
             return None;
         }
         let reports = snapshot.state.members.iter().filter_map(|(by, _)| {
@@ -242,7 +242,7 @@ fn is_moving(snapshot: &Snapshot, without: Option<Span>) -> bool {
     snapshot.boss.is_none() && state.paused.is_none() && has_let_go && is_young
 }
 
-fn boss(snapshot: &Snapshot, since: Option<Span>) -> Option<model::Boss> {
+fn boss(snapshot: &Snapshot, own_phase: Phase, since: Option<Span>) -> Option<model::Boss> {
     // A leader that is being promoted is shown as boss, so status says "promoting" and not "no
     // boss".
     let on_its_way = (snapshot.phase != Phase::Idle && snapshot.phase != Phase::Waiting)
@@ -257,7 +257,7 @@ fn boss(snapshot: &Snapshot, since: Option<Span>) -> Option<model::Boss> {
     let address = snapshot.state.members.find(&node).map(|m| m.address.to_string());
     let reported = match leader {
         Some((leader, _, reported)) if *leader == node => *reported,
-        _ if node == snapshot.me => snapshot.phase,
+        _ if node == snapshot.me => own_phase,
         _ => Phase::Boss,
     };
     Some(model::Boss {

@@ -94,6 +94,9 @@ pub(super) fn boss(status: &Status, found: &mut Reasons) {
         Phase::Boss => {}
         Phase::Promoting => found.push((Degraded, changing("is being promoted"))),
         Phase::Demoting => found.push((Degraded, changing("demotes in order"))),
+        Phase::Fencing if boss.node == status.node && status.this.lease_left_ms > Some(0) => {
+            found.push((Unsafe, changing("demotes at once")));
+        }
         Phase::Fencing => found.push((Unsafe, changing("lost its lease and demotes"))),
         Phase::Idle | Phase::Waiting => {
             found.push((Unsafe, changing("is elected and does not act yet")));

@@ -11,7 +11,8 @@ use crate::elector::view::roles::is_without_leader;
 pub(super) fn without_leader(status: &Status) -> Option<(Level, String)> {
     let own = status.member(&status.node).filter(|own| is_without_leader(status, own))?;
     let (node, role) = (&own.name, &own.role.as_ref()?.name);
-    let text = format!("the role {role} of {node} lasts only seconds while no leader is known");
+    let text =
+        format!("the role {role} of {node} has ended or ends soon, because no leader is known");
     Some((Degraded, text))
 }
 

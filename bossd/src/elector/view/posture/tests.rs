@@ -136,7 +136,7 @@ fn a_node_without_a_leader_says_that_its_role_ends() {
     };
     let mut status = well();
     status.members.iter_mut().for_each(|member| member.leader = false);
-    let ends = "the role red of beta lasts only seconds while no leader is known";
+    let ends = "the role red of beta has ended or ends soon, because no leader is known";
     assert_eq!(about_roles(&status), [ends], "alpha may reach a leader");
     status.members[1].role = None;
     assert!(about_roles(&status).is_empty());

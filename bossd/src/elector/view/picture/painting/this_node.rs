@@ -30,7 +30,7 @@ impl Background {
                 Standing::PreCandidate => model::Standing::PreCandidate,
                 Standing::Follower => model::Standing::Follower,
             },
-            phase: phase(snapshot.phase),
+            phase: phase(self.own_phase(snapshot)),
             term: snapshot.term.0,
             state_version: model::StateVersion { term: version.term.0, index: version.index },
             lease_left_ms: snapshot.lease_left.map(Span::as_millis),
@@ -46,6 +46,16 @@ impl Background {
                 .as_millis(),
             runner: self.runner.clone(),
             demotes: self.demotes.clone(),
+        }
+    }
+
+    /// Returns the phase of this node. After the death of the executor, the core keeps its phase and the
+    /// lease. But the job is being demoted, so no script may take this node for the boss.
+    pub(super) fn own_phase(&self, snapshot: &Snapshot) -> Phase {
+        if self.lacks_executor && snapshot.phase.has_permit() {
+            Phase::Fencing
+        } else {
+            snapshot.phase
         }
     }
 
