@@ -147,7 +147,6 @@ pub struct Driver {
     permitted: Moment,
     /// The last epoch that the executor has begun to demote.
     demoted: Epoch,
-    pub(super) executor_gone: bool,
     pub(super) end: Option<u8>,
 }
 
@@ -235,7 +234,6 @@ impl Driver {
             tls,
             permitted: Moment::default(),
             demoted: Epoch::default(),
-            executor_gone: false,
             end: None,
         })
     }
@@ -267,7 +265,7 @@ impl Driver {
                 error!(message_id = journal::SYSTEM_REFUSES, "timerfd: {error}: {what}");
                 return sysexits::SYSTEM;
             }
-            let gone = self.executor_gone;
+            let gone = self.background.executor_gone;
             let event = tokio::select! {
                 biased;
                 _ = self.alarm.fired() => DriverEvent::Time,

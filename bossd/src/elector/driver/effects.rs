@@ -73,7 +73,7 @@ impl Driver {
                     "bossd is stopping; nothing of the job is active on this node"
                 );
                 self.executor.send(ToExecutor::Left);
-                let gone = self.executor_gone;
+                let gone = self.background.executor_gone;
                 self.end = Some(if gone { sysexits::SOFTWARE } else { sysexits::OK });
                 if !gone {
                     self.withdraw_alarms(clock::now());

@@ -139,16 +139,16 @@ impl Driver {
         let permit = (self.node.last_permit(), self.permitted);
         let is_boss = self.node.phase() == Phase::Boss
             && self.demoted < permit.0
-            && !self.executor_gone
+            && !self.background.executor_gone
             && !self.background.config().node.shadow;
         self.acting.boss.set(is_boss.then_some(permit));
         let acts = |(epoch, _): &(Epoch, _)| self.node.role_epoch() == Some(*epoch);
-        self.acting.role.set(self.role.filter(acts).filter(|_| !self.executor_gone));
+        self.acting.role.set(self.role.filter(acts).filter(|_| !self.background.executor_gone));
     }
 
     pub(super) fn send_to_executor(&mut self, message: ToExecutor) {
         let is_promote = matches!(message, ToExecutor::Promote { .. });
-        if self.executor.send(message) || self.executor_gone {
+        if self.executor.send(message) || self.background.executor_gone {
             return;
         }
         error!(

@@ -236,7 +236,7 @@ impl Driver {
             self.background.fence_trouble = None;
             return;
         }
-        if self.executor_gone {
+        if self.background.executor_gone {
             return;
         }
         // At each event, because this also records when each member was heard.

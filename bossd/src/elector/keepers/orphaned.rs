@@ -26,7 +26,7 @@ impl Driver {
     /// they are cleaned up. This process does that only if no other process will and it has the
     /// rights.
     pub(crate) fn handle_executor_gone(&mut self, cleaned: &mpsc::UnboundedSender<bool>) {
-        (self.executor_gone, self.background.lacks_executor) = (true, true);
+        self.background.executor_gone = true;
         self.pictured = None;
         let has_left = self.node.has_left();
         self.node.handle_role_orphaned(clock::now());

@@ -87,7 +87,7 @@ impl Driver {
             self.told_presence.report = None;
             self.told_presence.newcomers.clear();
         }
-        if !self.executor_gone {
+        if !self.background.executor_gone {
             self.tell_members_hooks(now, status);
         }
     }

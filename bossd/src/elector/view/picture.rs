@@ -147,8 +147,8 @@ pub struct Background {
     awake: Result<(), String>,
     /// The timing in the cluster state.
     timing: Timing,
-    /// The executor has died, and another process demotes.
-    pub(in crate::elector) lacks_executor: bool,
+    /// The executor has ended.
+    pub(in crate::elector) executor_gone: bool,
     /// The executor's alarm.
     pub(in crate::elector) alarm: Option<String>,
     /// Why a lost peer could not be confirmed to be off.
@@ -205,7 +205,7 @@ impl Background {
             runner: start.runner.clone(),
             hooks: HookList { ready: start.ready.clone(), files: Vec::new(), followers: None }
                 .into(),
-            lacks_executor: false,
+            executor_gone: false,
             alarm: None,
             fence_trouble: None,
             not_renewed: None,

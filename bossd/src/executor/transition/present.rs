@@ -29,15 +29,22 @@ impl Transitions {
 
     /// Returns the facts without a boss if they name this node.
     pub(super) fn not_as_boss(&self, facts: HookFacts) -> HookFacts {
-        let names_me = facts.current.as_deref() == Some(self.config.node.name.as_str());
-        if names_me { HookFacts { current: None, current_address: None, ..facts } } else { facts }
+        if self.names_me(&facts) { without_boss(facts) } else { facts }
     }
 
     /// Returns the facts for an event that is no transition. They name no boss that is gone.
     pub(super) fn present_facts(&self, acting: Option<Epoch>, reason: String) -> HookFacts {
         let facts = HookFacts { reason, previous: None, ..self.facts.clone() };
-        let names_me = facts.current.as_deref() == Some(self.config.node.name.as_str());
-        let is_gone = if names_me { acting.is_none() } else { facts.current != self.followed };
-        if is_gone { HookFacts { current: None, current_address: None, ..facts } } else { facts }
+        let is_gone =
+            if self.names_me(&facts) { acting.is_none() } else { facts.current != self.followed };
+        if is_gone { without_boss(facts) } else { facts }
     }
+
+    fn names_me(&self, facts: &HookFacts) -> bool {
+        facts.current.as_deref() == Some(self.config.node.name.as_str())
+    }
+}
+
+fn without_boss(facts: HookFacts) -> HookFacts {
+    HookFacts { current: None, current_address: None, ..facts }
 }

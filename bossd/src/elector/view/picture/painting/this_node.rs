@@ -52,7 +52,7 @@ impl Background {
     /// Returns the phase of this node. After the death of the executor, the core keeps its phase and the
     /// lease. But the job is being demoted, so no script may take this node for the boss.
     pub(super) fn own_phase(&self, snapshot: &Snapshot) -> Phase {
-        if self.lacks_executor && snapshot.phase.has_permit() {
+        if self.executor_gone && snapshot.phase.has_permit() {
             Phase::Fencing
         } else {
             snapshot.phase
