@@ -96,8 +96,8 @@ impl Survivors {
         }
     }
 
-    /// Call this before each attempt to demote, and before the escalation command. That reverses what the processes
-    /// that have ended by now have done.
+    /// Call this before each attempt to demote, and before the escalation command. That reverses what
+    /// the processes that have ended by now have done.
     pub async fn demote_begins(&self) {
         let is_empty = self.lock().of_promote.is_empty();
         if !is_empty {

@@ -103,7 +103,7 @@ pub(super) fn not_demoted(
             boss_transition,
             message_id = journal::HOOK_SURVIVES,
             "processes of killed hooks have ended late, and may have acted after the demote hooks: \
-             {pids:?}. The demote is repeated"
+             {pids:?}"
         ),
         None => {}
     }
