@@ -12,6 +12,7 @@ mod demote;
 mod disks;
 mod fault;
 mod keepalived_state;
+mod knowledge;
 mod lines;
 mod members_hooks;
 mod message;

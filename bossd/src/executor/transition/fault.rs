@@ -4,6 +4,7 @@
 
 use election::{Epoch, Moment, Span};
 
+use super::knowledge::Knowledge;
 use super::missed::CallEnd;
 use super::{Outcome, Running, Transitions};
 use crate::clock;
@@ -19,17 +20,11 @@ const BETWEEN_CALLS: Span = Span::from_secs(1);
 /// What the hooks know about the health of this server, and what they have to be told.
 #[derive(Debug, Default)]
 pub(super) struct FaultHooks {
-    known: Illness,
-    /// They have to be told again: a call was interrupted, or this node has demoted since.
-    in_doubt: bool,
-    /// The call that was made for that reason was missed.
-    has_missed_doubt: bool,
-    /// The last call was made while this node was boss.
-    was_boss: bool,
+    known: Knowledge<Illness>,
+    /// They have heard of a fault while this node was boss.
+    is_ill_boss: bool,
     /// What the running hooks are told.
     told: Option<Illness>,
-    /// What they really know, if they have missed the last call.
-    before_missed: Option<Illness>,
     present: Illness,
     /// When it became so.
     since: Moment,
@@ -40,31 +35,25 @@ pub(super) struct FaultHooks {
 impl FaultHooks {
     /// Returns whether the hooks do not know the present health yet.
     pub(super) fn is_waiting(&self) -> bool {
-        self.present != self.known || self.in_doubt
+        !self.known.is(&self.present)
     }
 
     /// Handles a demote. Hooks that have heard of a fault with the state MASTER have kept the job.
     pub(super) fn demotes(&mut self) {
-        self.in_doubt |= std::mem::take(&mut self.was_boss) && self.known != Illness::None;
+        if std::mem::take(&mut self.is_ill_boss) {
+            self.known.doubt();
+        }
     }
 
     /// Handles the end of hooks that only inform.
     pub(super) fn ended(&mut self, end: CallEnd) {
-        let Some(told) = self.told.take() else { return };
-        let was_in_doubt = std::mem::replace(&mut self.in_doubt, end == CallEnd::Cancelled);
-        if self.in_doubt {
-            return;
+        if let Some(told) = self.told.take() {
+            self.known.ended(told, end);
         }
-        self.has_missed_doubt = end == CallEnd::Missed && (was_in_doubt || self.has_missed_doubt);
-        let before = self.before_missed.unwrap_or(self.known);
-        (self.known, self.before_missed) = (told, (end == CallEnd::Missed).then_some(before));
     }
 
     pub(super) fn repeat_missed(&mut self) {
-        if let Some(known) = self.before_missed.take() {
-            self.known = known;
-            self.in_doubt |= std::mem::take(&mut self.has_missed_doubt);
-        }
+        self.known.repeat_missed();
     }
 }
 
@@ -94,8 +83,8 @@ impl Transitions {
         };
         if is_settled {
             (self.fault.told, self.fault.after) = (Some(illness), now.plus(BETWEEN_CALLS));
-            self.fault.was_boss = acting.is_some();
             let is_well = illness == Illness::None;
+            self.fault.is_ill_boss = acting.is_some() && !is_well;
             let event = if is_well { HookEvent::Recover } else { HookEvent::Fault };
             self.tell_about_server(event, acting, health.reason());
         }

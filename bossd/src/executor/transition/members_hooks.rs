@@ -11,6 +11,7 @@ use tokio::sync::watch;
 use tracing::debug;
 
 use super::disks::does_not_answer;
+use super::knowledge::Knowledge;
 use super::missed::CallEnd;
 use super::outcome::{Cut, HookOutcome, Step};
 use super::sequence::{run_notify_before, tell_failure};
@@ -27,18 +28,12 @@ pub(super) const BETWEEN_CALLS: Span = Span::from_secs(1);
 /// What the `members` hooks know and what they have to be told.
 #[derive(Default)]
 pub(super) struct MembersHooks {
-    /// The list that they know: the first one, then that of the last call.
-    known: Option<Vec<ListedMember>>,
-    /// Another list that some of them may know, because its call was interrupted.
-    interrupted: Option<Vec<ListedMember>>,
+    /// It begins with the first list.
+    known: Option<Knowledge<Vec<ListedMember>>>,
     /// The newest list, until its turn comes.
     waiting: Option<MembersCall>,
     /// The same, also after its turn.
     newest: Option<MembersCall>,
-    /// The list that they really know, if they have missed the last call.
-    before_missed: Option<Vec<ListedMember>>,
-    /// The same for `interrupted`.
-    interrupted_before_missed: Option<Vec<ListedMember>>,
     /// The earliest time for the next call.
     after: Moment,
     failing: Failing,
@@ -57,24 +52,16 @@ pub(super) struct MembersCall {
 impl MembersHooks {
     /// Handles the end of a call.
     pub(super) fn ended(&mut self, call: MembersCall, end: CallEnd) {
-        if end == CallEnd::Cancelled {
-            if !changes(self.known.as_deref().unwrap_or_default(), &call.members).is_empty() {
-                self.interrupted = Some(call.members.clone());
-            }
-            self.waiting.get_or_insert(call);
-            return;
+        if let Some(known) = &mut self.known {
+            known.ended(call.members.clone(), end);
         }
-        let interrupted = self.interrupted.take().or(self.interrupted_before_missed.take());
-        self.interrupted_before_missed = interrupted.filter(|_| end == CallEnd::Missed);
-        let before = self.known.replace(call.members);
-        self.before_missed =
-            self.before_missed.take().or(before).filter(|_| end == CallEnd::Missed);
+        if end == CallEnd::Cancelled {
+            self.waiting.get_or_insert(call);
+        }
     }
 
     pub(super) fn repeat_missed(&mut self) {
-        if let Some(known) = self.before_missed.take() {
-            self.known = Some(known);
-            self.interrupted = self.interrupted.take().or(self.interrupted_before_missed.take());
+        if self.known.as_mut().is_some_and(Knowledge::repeat_missed) {
             self.waiting.clone_from(&self.newest);
         }
     }
@@ -86,11 +73,8 @@ impl MembersHooks {
 
     /// Returns what is new in this list for any of the hooks.
     fn news(&self, members: &[ListedMember]) -> Vec<String> {
-        let news = changes(self.known.as_deref().unwrap_or_default(), members);
-        match &self.interrupted {
-            Some(interrupted) if news.is_empty() => changes(interrupted, members),
-            _ => news,
-        }
+        let Some(known) = &self.known else { return Vec::new() };
+        known.news(|earlier| changes(earlier, members))
     }
 
     /// Drops what is waiting, because the daemon stops.
@@ -104,7 +88,7 @@ impl Transitions {
     pub(crate) fn set_members(&mut self, facts: HookFacts, members: Vec<ListedMember>) {
         self.set_names(&facts.members);
         if self.members.known.is_none() {
-            self.members.known = Some(members);
+            self.members.known = Some(Knowledge::of(members));
         } else {
             self.members.newest = Some(MembersCall { facts, members });
             self.members.waiting.clone_from(&self.members.newest);

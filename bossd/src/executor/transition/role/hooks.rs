@@ -14,6 +14,7 @@ use super::RoleKeeper;
 use crate::config::Config;
 use crate::executor::record::Record;
 use crate::executor::record::records::Records;
+use crate::executor::transition::knowledge::Knowledge;
 use crate::executor::transition::missed::CallEnd;
 use crate::executor::transition::{Running, Transitions};
 use crate::executor::worker::messages::OwnRole;
@@ -23,11 +24,7 @@ use crate::journal;
 /// What the hooks know.
 #[derive(Default)]
 pub(super) struct RoleHooks {
-    known: Option<OwnRole>,
-    /// A call was interrupted, or is under way.
-    in_doubt: bool,
-    /// The last call was missed. The record stays until it is made.
-    has_missed: bool,
+    known: Knowledge<Option<OwnRole>>,
     /// What the running hooks are told.
     told: Option<ToldRole>,
     record: Option<(Records, Record)>,
@@ -40,10 +37,12 @@ impl RoleHooks {
     /// Learns what the hooks of an earlier bossd know. Returns the epoch of that role.
     pub(super) fn load(&mut self, config: &Config, records: Records) -> Option<u64> {
         let record = Record::of_role(&config.node.record_directory());
-        self.known = record.read().first().and_then(|line| parse(line));
-        self.in_doubt = self.known.is_some();
+        let earlier = record.read().first().and_then(|line| parse(line));
         self.record = Some((records, record));
-        self.known.as_ref().map(|role| role.epoch)
+        let epoch = earlier.as_ref()?.epoch;
+        self.known = Knowledge::of(earlier);
+        self.known.doubt();
+        Some(epoch)
     }
 
     /// Records a role before it begins.
@@ -52,9 +51,10 @@ impl RoleHooks {
         self.write(move |record| record.keep(&[line]));
     }
 
-    /// Removes the record, because the role is over and the hooks know that.
+    /// Removes the record, because the role is over and the hooks know that. It stays until a call that
+    /// was missed is made.
     pub(super) fn forget(&self) {
-        if !self.has_missed {
+        if !self.known.has_missed() {
             self.write(Record::forget);
         }
     }
@@ -74,7 +74,7 @@ impl RoleHooks {
 
     /// Returns whether the hooks know that this is the role.
     pub(super) fn know(&self, role: Option<&OwnRole>) -> bool {
-        !self.in_doubt && self.known.as_ref() == role
+        self.told.is_none() && self.known.is(&role.cloned())
     }
 }
 
@@ -94,19 +94,15 @@ impl RoleKeeper {
     /// Handles the end of hooks that only inform.
     pub(in crate::executor::transition) fn hooks_ended(&mut self, end: CallEnd) {
         let Some(ToldRole(told)) = self.hooks.told.take() else { return };
-        if end == CallEnd::Cancelled {
-            return;
-        }
-        (self.hooks.known, self.hooks.in_doubt) = (told, false);
-        self.hooks.has_missed = end == CallEnd::Missed;
+        self.hooks.known.ended(told, end);
         // The hooks may have taken longer than the end of the role.
-        if self.hooks.known.is_none() && self.held.is_none() && self.ending.is_none() {
+        if self.hooks.know(None) && self.held.is_none() && self.ending.is_none() {
             self.hooks.forget();
         }
     }
 
     pub(in crate::executor::transition) fn repeat_missed(&mut self) {
-        self.hooks.in_doubt |= self.hooks.has_missed;
+        self.hooks.known.repeat_missed();
     }
 }
 
@@ -143,7 +139,7 @@ impl Transitions {
             Some(OwnRole { name, .. }) => format!("{node} has the role {name}"),
             None => format!("{node} has no role any more"),
         };
-        (self.role.hooks.told, self.role.hooks.in_doubt) = (Some(ToldRole(role)), true);
+        self.role.hooks.told = Some(ToldRole(role));
         self.tell_about_server(HookEvent::Role, acting, reason);
     }
 
