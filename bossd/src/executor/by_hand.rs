@@ -1,6 +1,9 @@
 //! `bossd --clean-up --by-hand`: an operator declares that nothing of this node is active any more
 //! (X7). If a bossd is running, the declaration is a file in its run directory, which that bossd
 //! looks for while its demote keeps failing. Otherwise the marker is changed at once.
+//!
+//! No operator can stop a process that the kernel holds. A running bossd knows such processes of a promote,
+//! and refuses the declaration while one exists.
 #![deny(clippy::disallowed_methods)]
 
 use std::fs::{self, OpenOptions};
@@ -12,6 +15,7 @@ use std::time::Duration;
 
 use election::{Epoch, Marker, Moment, Span};
 use serde::{Deserialize, Serialize};
+use tracing::warn;
 
 use super::error::ExecutorError;
 use super::lock;
@@ -20,11 +24,12 @@ use super::periodic_check::PeriodicCheck;
 use super::record::Record;
 use super::record::remembered;
 use super::recovery::own_claim;
+use super::runner::survivors::Survivors;
 use super::transition::addresses::removed_by;
 use crate::clock;
 use crate::config::Config;
 use crate::ipc::marker::MarkerFile;
-use crate::sysexits;
+use crate::{journal, sysexits};
 
 const FILE: &str = "by-hand";
 /// How often a bossd whose demote has failed looks for the file.
@@ -48,12 +53,17 @@ struct Declaration {
 #[derive(Debug)]
 pub(super) struct ByHand {
     directory: PathBuf,
+    survivors: Survivors,
     check: PeriodicCheck<Epoch>,
 }
 
 impl ByHand {
-    pub(super) fn new(directory: &Path) -> Self {
-        Self { directory: directory.to_owned(), check: PeriodicCheck::new("by-hand", EVERY) }
+    pub(super) fn new(directory: &Path, survivors: Survivors) -> Self {
+        Self {
+            directory: directory.to_owned(),
+            survivors,
+            check: PeriodicCheck::new("by-hand", EVERY),
+        }
     }
 
     /// Returns the epoch that an operator has declared to be no longer active. Called at every turn of
@@ -61,8 +71,8 @@ impl ByHand {
     /// since the declaration was read.
     pub(super) fn declared(&mut self, now: Moment) -> Option<Epoch> {
         if self.check.is_due(now) {
-            let directory = self.directory.clone();
-            self.check.start(now, move || take(&directory));
+            let (directory, survivors) = (self.directory.clone(), self.survivors.clone());
+            self.check.start(now, move || take(&directory).filter(|_| can_be_true(&survivors)));
         }
         self.check.seen()
     }
@@ -80,6 +90,22 @@ fn take(directory: &Path) -> Option<Epoch> {
     // If its process has ended, the operator has given up.
     let is_waited_for = Path::new("/proc").join(declaration.pid.to_string()).exists();
     (is_ours && is_waited_for && Epoch(declaration.epoch) == epoch).then_some(epoch)
+}
+
+/// Returns whether no process of a promote can act any more, and logs those that can.
+#[allow(clippy::disallowed_methods, reason = "the caller is a thread")]
+fn can_be_true(survivors: &Survivors) -> bool {
+    survivors.look();
+    let held = survivors.known_of_promote();
+    if !held.is_empty() {
+        warn!(
+            message_id = journal::HOOK_SURVIVES,
+            "--by-hand is refused: processes of promote hooks have survived SIGKILL, and can act \
+             when the kernel lets them continue: {held:?} (see ps -l). Repair what they wait for, or \
+             reboot this server"
+        );
+    }
+    held.is_empty()
 }
 
 /// Runs the command and returns the exit status.
@@ -115,8 +141,9 @@ pub fn run(path: &Path) -> u8 {
         }
         Ok(false) => {
             eprintln!(
-                "bossd did not accept this: it is the boss, or it is still demoting by itself. See \
-                 `bossctl status`. To make the boss demote, use `bossctl resign`."
+                "bossd did not accept this: it is the boss, it is still demoting by itself, or a \
+                 promote hook has survived SIGKILL. See `bossctl status` and the log. To make the boss \
+                 demote, use `bossctl resign`."
             );
             sysexits::BUSY
         }

@@ -160,7 +160,10 @@ impl Daemon {
     ) -> io::Result<Self> {
         let recorded = !machine.is_idle();
         let acted_since_boot = marker.acted_since_boot();
-        let by_hand = ByHand::new(&environment.config.node.record_directory());
+        let by_hand = ByHand::new(
+            &environment.config.node.record_directory(),
+            environment.runner.survivors().clone(),
+        );
         let state_json = StateJson::start(&environment.config)?;
         let machine = Rc::new(RefCell::new(machine));
         let (sender, outcomes) = mpsc::unbounded_channel();

@@ -123,7 +123,13 @@ impl Survivors {
         self.known_for(Span::ZERO)
     }
 
-    /// The same without searches that may only be slow, because this host is busy.
+    /// Returns those of them that may belong to a promote.
+    pub fn known_of_promote(&self) -> Vec<i32> {
+        let of_promote = self.outlived_demote();
+        self.known().into_iter().filter(|pid| of_promote.contains(pid)).collect()
+    }
+
+    /// The same as [`Self::known`] without searches that may only be slow, because this host is busy.
     pub fn lasting(&self) -> Vec<i32> {
         self.known_for(SLOW)
     }

@@ -46,7 +46,7 @@ fn others_are_alarmed(bed: &mut Bed, boss: &Acting, wanted: bool) {
     });
 }
 
-fn by_hand(bed: &Bed, index: usize) -> (Option<i32>, String) {
+pub(crate) fn by_hand(bed: &Bed, index: usize) -> (Option<i32>, String) {
     let mut command = bed.node(index).command(&bossd());
     command.arg("--config").arg(bed.node(index).config()).args(["--clean-up", "--by-hand"]);
     let output = command.output().expect("it runs");

@@ -6,7 +6,7 @@ use std::fs;
 use harness::{Bed, until};
 
 use crate::bad_disk::FreezingDisk;
-use crate::demote_again::stuck;
+use crate::demote_again::{by_hand, stuck};
 use crate::hooks_under_fire::{does, jobs, wrote};
 use crate::steps::with_long_window;
 use crate::with_script;
@@ -75,6 +75,21 @@ fn an_escalation_does_not_end_the_retries_while_a_promote_hook_is_held() {
     });
     stuck(&mut bed, 0, false);
     // Alpha may be the boss again by now.
+    assert!(!wrote(&bed, 0, "removed").is_empty(), "no demote has followed its effect");
+}
+
+#[test]
+fn an_operator_cannot_declare_the_end_of_a_promote_hook_that_is_held() {
+    let test = "an_operator_cannot_declare_the_end";
+    let Some((mut bed, disk)) = with_hanging_disk(test) else { return };
+    bed.start_all().expect("started");
+    stuck(&mut bed, 0, true);
+    let (status, text) = by_hand(&bed, 0);
+    assert_eq!(status, Some(75), "{text}");
+    let told = bed.logged(0, "--by-hand is refused");
+    assert!(told.contains(&wrote(&bed, 0, "held").concat()), "{told}");
+    disk.set_frozen(false);
+    stuck(&mut bed, 0, false);
     assert!(!wrote(&bed, 0, "removed").is_empty(), "no demote has followed its effect");
 }
 
