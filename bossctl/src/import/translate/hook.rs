@@ -55,3 +55,13 @@ pub(super) fn all_must_succeed(mut commands: Vec<String>) -> Vec<String> {
     }
     commands
 }
+
+/// Joins commands so that each one runs, and the event fails if one of them has.
+pub(super) fn all_are_tried(commands: Vec<String>) -> Vec<String> {
+    if commands.len() < 2 {
+        return commands;
+    }
+    let tried = commands.into_iter().map(|command| format!("{command} || status=$?"));
+    let lines = std::iter::once("status=0".to_owned()).chain(tried);
+    lines.chain(["exit $status".to_owned()]).collect()
+}

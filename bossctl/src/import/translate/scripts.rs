@@ -8,7 +8,7 @@ use keepalived_conf::place::Place;
 
 use super::commands::{joined, meant, quoted};
 use super::findings::Findings;
-use super::hook::{self, all_must_succeed};
+use super::hook::{self, all_are_tried, all_must_succeed};
 use super::jobs::{Job, Share};
 use super::toml::{Section, Spread, Value};
 use super::{programs, secrets};
@@ -54,6 +54,9 @@ pub(super) fn sections(
             if scripts.is_empty() && pipe.is_none() {
                 continue;
             }
+            if has_addresses {
+                tell_missing_backup(&caller, findings);
+            }
             let section = with_scripts(caller.section(), scripts);
             let is_reader = reads_pipes && sections.is_empty();
             let reader = pipe.and_then(|pipe| pipe.reader.as_ref()).filter(|_| is_reader);
@@ -61,7 +64,7 @@ pub(super) fn sections(
             let section = section.with_some("notify-fifo", pipe.map(|pipe| pipe.path.clone()));
             sections.push(section.with_some("notify-fifo-script", reader));
         }
-        tell_pipes(&share.site.server.fifos, findings);
+        tell_pipes(&share.site.server.fifos, reads_pipes, findings);
         sections
     });
     let all = Spread::of(all.collect());
@@ -87,8 +90,29 @@ fn with_scripts(section: Section, scripts: Vec<(&'static str, Script)>) -> Secti
     })
 }
 
+/// With `nopreempt`, a master of keepalived seldom ends without a fault or a stop. A boss often does.
+fn tell_missing_backup(Caller { name, scripts, .. }: &Caller<'_>, findings: &mut Findings) {
+    let is_missing = scripts.master.is_some() && scripts.backup.is_none() && scripts.any.is_none();
+    if let Some(command) = to_stop(scripts).filter(|_| is_missing) {
+        let text = format!(
+            "`{name}` has no script for BACKUP. A boss that is cut off, drained or resigns becomes \
+             BACKUP, and this script does not run then. If it ends what the script for MASTER has \
+             started, that would run on two servers: also name it as `notify-backup`."
+        );
+        findings.add(Kind::New, text, [command.at.clone()]);
+    }
+}
+
 /// There is one pipe in each section.
-fn tell_pipes(pipes: &[Fifo], findings: &mut Findings) {
+fn tell_pipes(pipes: &[Fifo], reads_pipes: bool, findings: &mut Findings) {
+    if let Some(pipe) = pipes.first().filter(|pipe| pipe.reader.is_some() && !reads_pipes) {
+        let text = format!(
+            "All clusters write to {}, but only the first one runs its reader. Stop that cluster \
+             last, or the reader misses lines of the others.",
+            pipe.path
+        );
+        findings.add(Kind::New, text, [pipe.at.clone()]);
+    }
     for pipe in pipes.iter().skip(1).filter(|pipe| pipe.path != pipes[0].path) {
         let text = format!(
             "boss writes to one pipe only, {}. Nothing comes through {} any more.",
@@ -180,6 +204,14 @@ pub(super) fn hook(
         job.shares[0].instances[0].name
     );
     findings.add(Kind::New, told, places.clone());
+    let is_told = |it: &Caller<'_>| it.scripts.backup.is_some() || it.scripts.any.is_some();
+    if job.shares.iter().flat_map(callers).any(|caller| is_told(&caller)) {
+        let told = format!(
+            "The hook {name} tells BACKUP only when its server gives up the job: not at the start, and \
+             not after a fault. If the scripts need that, add the events `follow` and `recover`."
+        );
+        findings.add(Kind::Lost, told, places.clone());
+    }
     let told = "A server that is cut off has 0.8 seconds for `demote` (`fence-window`), but a call \
                 to a provider can take longer. Measure it and set `fence-window`: `bossd --check` \
                 says how much time hooks have, and `bossctl hooks run demote --dry-run` which ones \
@@ -198,11 +230,12 @@ fn hook_of(share: &Share<'_>, host: &dyn Host, findings: &mut Findings) -> Optio
             let general = scripts.any.as_ref().filter(|_| !state.is_empty());
             let general = general.map(|command| {
                 let line = line(command, share, host, findings);
-                format!("{line} {word} {} {state} \"$BOSS_PRIORITY\"", quoted(name))
+                let priority = if *word == "GROUP" { "0" } else { "\"$BOSS_PRIORITY\"" };
+                format!("{line} {word} {} {state} {priority}", quoted(name))
             });
             lines.extend(own.into_iter().chain(general));
         }
-        all_must_succeed(lines)
+        if state == "MASTER" { all_must_succeed(lines) } else { all_are_tried(lines) }
     };
     let promote = lines("MASTER", |scripts| scripts.master.as_ref());
     let demote = lines("BACKUP", to_stop);

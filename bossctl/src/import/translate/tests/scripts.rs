@@ -64,6 +64,7 @@ fn a_pipe_has_one_reader() {
     assert_eq!(readers, [true, false]);
     assert!(configs.clone().all(|config| config.contains("notify-fifo = \"/run/a\"\n")));
     assert!(found.tells(Kind::Lost, "Nothing comes through /run/b"));
+    assert!(found.tells(Kind::New, "only the first one runs its reader"));
 }
 
 #[test]
@@ -106,6 +107,35 @@ fn the_general_script_of_a_job_without_addresses_is_told_the_state() {
     let fault =
         "fault)\n    [ \"$BOSS_STATE\" = FAULT ] || exit 0\n    /any.sh INSTANCE 'VI 1' FAULT";
     assert!(text.contains(fault), "{text}");
+}
+
+#[test]
+fn a_script_for_backup_that_fails_does_not_keep_the_others_from_running() {
+    let mut one = instance("VI_1", 51, 100, &[]);
+    one.scripts.backup = Some(command("/bin/false"));
+    let mut server = server(vec![one]);
+    let mut edge = group("EDGE", &["VI_1"]);
+    edge.scripts.any = Some(command("/bin/echo"));
+    server.groups = vec![edge];
+    let found = import([server]);
+    let mut shell = std::process::Command::new("sh");
+    let ran = shell.args(["-c", hook(&found).1, "hook", "demote"]).output().expect("sh");
+    assert_eq!((ran.status.code(), &ran.stdout[..]), (Some(1), &b"GROUP EDGE BACKUP 0\n"[..]));
+    assert!(found.tells(Kind::Lost, "not at the start"));
+}
+
+#[test]
+fn a_job_that_only_a_fault_or_a_stop_would_end_is_told() {
+    let mut one = instance("VI_1", 51, 100, &["192.0.2.10"]);
+    let is_told = |one: &Instance| {
+        import([server(vec![one.clone()])]).tells(Kind::New, "has no script for BACKUP")
+    };
+    one.scripts.master = Some(command("/start.sh"));
+    assert!(!is_told(&one), "nothing has ended it under keepalived either");
+    one.scripts.fault = Some(command("/stop.sh"));
+    assert!(is_told(&one));
+    one.scripts.backup = Some(command("/stop.sh"));
+    assert!(!is_told(&one));
 }
 
 #[test]
