@@ -1,6 +1,6 @@
 //! What the keepalived scripts were told last. They are called when the state changes, not at each
 //! event. The scripts that were told MASTER must still be told its end, even after a reload or if
-//! their files have changed.
+//! their files have changed. Scripts and pipes that a reload has added hear the state at the next event.
 
 use crate::config::{Config, KeepalivedConfig};
 use crate::hooks::directory::Hook;
@@ -11,12 +11,15 @@ use crate::hooks::plan::HookState;
 pub(super) struct KeepalivedState {
     /// `None` if not known.
     state: Option<HookState>,
+    /// The calls that have told it, with the priority 0.
+    told: Vec<Hook>,
     /// The scripts that were told MASTER.
     of_master: Option<KeepalivedConfig>,
     /// The scripts for the end of MASTER, with their copies.
     kept: Vec<Hook>,
-    /// The pipes have the line about the end of MASTER. A demote may be repeated many times.
-    is_written: bool,
+    /// What `told` is after the demote that has begun. It may be repeated many times, and the pipes
+    /// get their line only once.
+    of_demote: Option<Vec<Hook>>,
 }
 
 impl KeepalivedState {
@@ -36,25 +39,41 @@ impl KeepalivedState {
         self.kept = recorded.to_vec();
     }
 
-    /// Returns the scripts to call for a change to `state`, or none if it is not a change. A shadow
+    /// Returns the scripts to call for a change to `state`, without those that know it. A shadow
     /// node calls none.
     pub(super) fn calls(&self, config: &Config, state: HookState, priority: u8) -> Vec<Hook> {
-        if config.node.shadow || self.state == Some(state) {
+        if config.node.shadow {
             return Vec::new();
         }
-        let config = self.scripts(config);
         let with_copy = |hook: Hook| {
             let kept = self.kept.iter().find(|kept| kept.script() == hook.script());
             Hook { kept: kept.and_then(|kept| kept.kept.clone()), ..hook }
         };
-        keepalived::calls(config, state, priority).into_iter().map(with_copy).collect()
+        let all = self.all(config, state, priority).into_iter().zip(self.all(config, state, 0));
+        let is_known = |call: &Hook| self.state == Some(state) && self.told.contains(call);
+        all.filter(|(_, call)| !is_known(call)).map(|(hook, _)| with_copy(hook)).collect()
+    }
+
+    /// Returns all calls for a state. After a reload under the boss, a reader may have moved to another
+    /// pipe, so that one is told the end of MASTER too.
+    fn all(&self, config: &Config, state: HookState, priority: u8) -> Vec<Hook> {
+        let calls = keepalived::calls(self.scripts(config), state, priority);
+        let mut pipes = keepalived::calls(&config.keepalived, state, priority);
+        pipes.retain(|pipe| {
+            let is_same = |call: &Hook| call.path == pipe.path && call.kind == pipe.kind;
+            !pipe.is_program() && !calls.iter().any(is_same)
+        });
+        [pipes, calls].concat()
     }
 
     /// Returns the scripts to call for a demote, which is recorded when it has succeeded.
     pub(super) fn calls_to_demote(&mut self, config: &Config, priority: u8) -> Vec<Hook> {
         let mut calls = self.calls(config, HookState::Backup, priority);
-        let is_written = std::mem::replace(&mut self.is_written, true);
-        calls.retain(|hook| !is_written || hook.is_program());
+        if self.of_demote.is_some() {
+            calls.retain(Hook::is_program);
+        } else {
+            self.of_demote = Some(self.all(config, HookState::Backup, 0));
+        }
         calls
     }
 
@@ -74,9 +93,9 @@ impl KeepalivedState {
     pub(super) fn change(&mut self, config: &Config, state: HookState, priority: u8) -> Vec<Hook> {
         let calls = self.calls(config, state, priority);
         if !config.node.shadow {
-            self.state = Some(state);
+            (self.state, self.told) = (Some(state), self.all(config, state, 0));
             if state == HookState::Master {
-                (self.of_master, self.is_written) = (Some(config.keepalived.clone()), false);
+                (self.of_master, self.of_demote) = (Some(config.keepalived.clone()), None);
             }
         }
         calls
@@ -85,7 +104,8 @@ impl KeepalivedState {
     /// Records that this node has demoted. Not called after a failed demote, which changes no
     /// state.
     pub(super) fn set_demoted(&mut self) {
-        *self = Self { state: Some(HookState::Backup), ..Self::default() };
+        let told = self.of_demote.take().unwrap_or_default();
+        *self = Self { state: Some(HookState::Backup), told, ..Self::default() };
     }
 
     /// Records that nothing of this node is active any more. If an escalation or an operator has ended

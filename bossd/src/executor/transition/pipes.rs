@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::fs::{DirBuilder, File, Metadata, OpenOptions};
 use std::io::{self, ErrorKind, Write};
+use std::os::fd::AsFd;
 use std::os::unix::fs::{DirBuilderExt, FileTypeExt, MetadataExt, OpenOptionsExt, fchown};
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
@@ -15,6 +16,7 @@ use std::thread;
 use election::Span;
 use nix::errno::Errno;
 use nix::fcntl::OFlag;
+use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::stat::Mode;
 use nix::unistd::mkfifo;
 use tokio::sync::oneshot;
@@ -38,6 +40,8 @@ enum Order {
         line: String,
         written: oneshot::Sender<()>,
     },
+    /// Tell whether a line waits in one of these pipes.
+    HasLines(Vec<PathBuf>, oneshot::Sender<bool>),
 }
 
 #[derive(Debug, Clone)]
@@ -102,6 +106,17 @@ async fn put(pipe: Pipe, line: &str) {
     }
 }
 
+/// Returns when no line waits in these pipes any more. That may be never.
+pub(super) async fn until_read(paths: Vec<PathBuf>) {
+    loop {
+        let (answer, has_lines) = oneshot::channel();
+        if !send(Order::HasLines(paths.clone(), answer)) || has_lines.await != Ok(true) {
+            return;
+        }
+        let _ = clock::pause(PATIENCE).await;
+    }
+}
+
 fn refused(path: &Path, line: &str, why: &str) {
     let path = path.display();
     warn!(message_id = journal::PIPE_REFUSES, "{path}: {why}, so it may miss the line: {line}");
@@ -141,8 +156,15 @@ fn serve(orders: Receiver<Order>) {
                 // The transition may have gone on.
                 let _ = written.send(());
             }
+            Order::HasLines(paths, answer) => {
+                let _ = answer.send(paths.iter().filter_map(|it| open.0.get(it)).any(has_lines));
+            }
         }
     }
+}
+
+fn has_lines(pipe: &File) -> bool {
+    poll(&mut [PollFd::new(pipe.as_fd(), PollFlags::POLLIN)], PollTimeout::ZERO) == Ok(1)
 }
 
 fn ended(line: &str) -> Vec<u8> {

@@ -3,16 +3,17 @@
 //! of a planned demote, which may stop what the tasks use, and beside those of an urgent one.
 
 use std::cell::Cell;
+use std::path::PathBuf;
 use std::rc::Rc;
 
 use election::{Epoch, Span};
 use tokio::sync::watch;
 use tracing::warn;
 
-use super::Transitions;
 use super::sequence::DemoteLimit;
+use super::{Transitions, pipes};
 use crate::clock;
-use crate::config::{TaskConfig, TaskTime};
+use crate::config::TaskTime;
 use crate::executor::runner::Runner;
 use crate::executor::runner::tree::orphans::TasksOf;
 use crate::executor::worker::handle::WorkerOrders;
@@ -77,9 +78,10 @@ impl Transitions {
 
     /// Returns the programs that read pipes, for a stop.
     pub(super) fn readers_to_end(&self) -> ReadersToEnd {
-        let has_any = self.config.tasks.iter().any(TaskConfig::is_reader);
-        let worker = has_any.then(|| self.tasks.worker.clone());
-        ReadersToEnd { worker, has_ended: self.tasks.readers_ended.subscribe() }
+        let sections = self.config.keepalived.sections.iter().filter(|it| it.reader.is_some());
+        let pipes = sections.filter_map(|section| section.pipe.clone()).collect();
+        let worker = self.tasks.worker.clone();
+        ReadersToEnd { pipes, worker, has_ended: self.tasks.readers_ended.subscribe() }
     }
 
     /// Makes sure that the tasks of the boss end, beside the demote that waits for them.
@@ -113,15 +115,23 @@ impl Transitions {
 /// The programs that read the pipes of `[keepalived]`. When the daemon ends, the worker kills all of
 /// its programs at once. These first get the time to read the last lines.
 pub(super) struct ReadersToEnd {
-    /// `None` if there are none.
-    worker: Option<WorkerOrders>,
+    /// The pipes that they read.
+    pipes: Vec<PathBuf>,
+    worker: WorkerOrders,
     has_ended: watch::Receiver<bool>,
 }
 
 impl ReadersToEnd {
     /// Returns when they have ended, or after some seconds.
     pub(super) async fn end(mut self) {
-        if self.worker.is_some_and(|worker| worker.send(ToWorker::EndReaders)) {
+        if self.pipes.is_empty() {
+            return;
+        }
+        tokio::select! {
+            () = pipes::until_read(self.pipes) => {}
+            _ = clock::pause(TO_READ) => {}
+        }
+        if self.worker.send(ToWorker::EndReaders) {
             tokio::select! {
                 _ = self.has_ended.wait_for(|has_ended| *has_ended) => {}
                 _ = clock::pause(IN_ORDER) => {}
@@ -216,5 +226,7 @@ impl TasksEnding {
 const SHARE_OF_TASKS: u64 = 4;
 /// A task has two seconds to end after SIGTERM.
 const IN_ORDER: Span = Span::from_secs(3);
+/// A reader has this time for the last lines, before it gets SIGTERM.
+const TO_READ: Span = Span::from_secs(2);
 /// A process that is killed ends within milliseconds, unless the kernel holds it.
 const AT_ONCE: Span = Span::from_millis(500);

@@ -84,8 +84,8 @@ fn an_operator_cannot_declare_the_end_of_a_promote_hook_that_is_held() {
     let Some((mut bed, disk)) = with_hanging_disk(test) else { return };
     bed.start_all().expect("started");
     stuck(&mut bed, 0, true);
-    let (status, text) = by_hand(&bed, 0);
-    assert_eq!(status, Some(75), "{text}");
+    let (status, said) = by_hand(&bed, 0);
+    assert_eq!(status, Some(75), "{said}");
     let told = bed.logged(0, "--by-hand is refused");
     assert!(told.contains(&wrote(&bed, 0, "held").concat()), "{told}");
     disk.set_frozen(false);

@@ -227,3 +227,30 @@ fn the_reader_of_a_pipe_gets_every_change_even_if_it_was_killed_meanwhile() {
     let all = lines(&reader.with_extension("log"));
     assert_eq!(all[all.len() - 2..], ["INSTANCE \"VI_1\" STOP 100", "ended"]);
 }
+
+/// Begins to read only when the scripts have heard of the stop, and SIGTERM ends it.
+const LATE_READER: &str = r#"#!/bin/sh
+until [ -e "$0.stops" ]; do sleep 0.1; done
+while read -r line; do echo "$line" >>"$0.log"; done <"$1"
+"#;
+
+#[test]
+fn a_reader_that_is_late_gets_its_lines_before_sigterm() {
+    let mut bed = Bed::prepare(&three());
+    let reader = bed.node(0).dir.join("reader");
+    write_script(&reader, LATE_READER);
+    let (program, pipe) = (reader.display(), reader.with_extension("pipe"));
+    let lines = format!(
+        "[keepalived]\nnotify-fifo = {pipe:?}\nnotify-fifo-script = \"{program}\"\n\
+         notify-stop = \"/bin/touch {program}.stops\"\n\
+         notify = \"/bin/sh -c 'touch {program}.told'\"\n"
+    );
+    add(&bed, 0, &lines);
+    bed.start_all().expect("started");
+    until("the first state", || reader.with_extension("told").exists().then_some(()));
+    bed.node(0).stop();
+    assert!(bed.gone(0).expect("ended").success());
+    // SIGTERM may come while it handles the last line.
+    let log = fs::read_to_string(reader.with_extension("log")).unwrap_or_default();
+    assert!(log.contains("BACKUP"), "{log}");
+}

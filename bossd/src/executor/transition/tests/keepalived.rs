@@ -278,3 +278,37 @@ fn a_pipe_gets_a_line_for_each_change_however_often_a_demote_is_repeated() {
         assert_eq!(reader.lines(wanted.len()).await, wanted);
     });
 }
+
+#[test]
+fn a_pipe_and_a_script_that_a_reload_has_added_under_the_boss_hear_of_its_end_once() {
+    run(async {
+        let bench = keepalived();
+        bench.hook(".added.sh", "echo \"added $3\" >>@/log");
+        let reader = Reader::new(&bench.path("notify"));
+        let mut queue = Queue::new(bench);
+        queue.acts(true).await;
+        let mut config = (*queue.transitions.config).clone();
+        let section = &mut config.keepalived.sections[0];
+        section.pipe = Some(queue.bench.path("notify"));
+        section.notify.as_mut().expect("given").path = queue.bench.path("hooks.d/.added.sh");
+        queue.transitions.set_config(Rc::new(config));
+        let epoch = queue.transitions.promoted.expect("it acts");
+        queue.demote(epoch.0, LONG, false);
+        assert!(matches!(queue.next().await, Some(Outcome::Demoted { success: true })));
+        assert_eq!(reader.lines(1).await, ["INSTANCE \"VI_1\" BACKUP 100"]);
+        queue.machine.borrow_mut().handle_revoke(clock::now(), epoch);
+        queue.machine.borrow_mut().handle_demoted(clock::now(), true);
+        let before = queue.bench.lines("log").len();
+        for boss in ["beta", "gamma"] {
+            queue.follow(boss);
+            assert!(matches!(queue.next().await, Some(Outcome::Notified)));
+        }
+        assert_eq!(
+            queue.bench.lines("log")[before..],
+            ["follow 10-a", "added BACKUP", "follow 10-a"]
+        );
+        queue.transitions.stop();
+        assert!(matches!(queue.next().await, Some(Outcome::Stopped)));
+        assert_eq!(reader.lines(2).await[1..], ["INSTANCE \"VI_1\" STOP 100"]);
+    });
+}
