@@ -82,6 +82,11 @@ impl KeepalivedConfig {
 }
 
 impl KeepalivedSection {
+    /// Returns whether a script hears of MASTER, and none of its end.
+    pub const fn misses_end_of_master(&self) -> bool {
+        self.master.is_some() && self.backup.is_none() && self.notify.is_none()
+    }
+
     /// Every script that an event can call, those for one state first.
     fn scripts(&self) -> impl Iterator<Item = &Script> {
         let Self { notify, master, backup, fault, stop, reassert, .. } = self;

@@ -23,6 +23,12 @@ impl Config {
         let me = self.cluster.state.members.find(&self.node.name);
         me.is_some_and(|me| me.kind == Kind::Voter)
     }
+
+    /// Returns whether this server only votes. Its file may still describe the job of the others.
+    pub fn is_witness(&self) -> bool {
+        let me = self.cluster.state.members.find(&self.node.name);
+        me.is_some_and(|me| me.kind == Kind::Witness)
+    }
 }
 
 /// Checks `[node]`. Needs the members, because this server must be one of them, or else have an

@@ -1,10 +1,9 @@
 //! The hooks in the report of `bossd --check`: which would run, and which would keep this server
 //! from becoming boss. The checks are those of the daemon.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::io::ErrorKind;
-
-use election::Kind;
 
 use super::directory::{DirectoryError, HookDirectory};
 use super::keepalived;
@@ -34,6 +33,10 @@ impl HooksReport {
             let user = script.user.as_ref().map(Account::to_string);
             let user = user.unwrap_or_else(|| "the user of bossd".to_owned());
             report.line(&script.name, &format!("{} runs as {user}", script.path.display()));
+        }
+        for section in config.keepalived.sections.iter().filter(|it| it.misses_end_of_master()) {
+            let name = format!("notify-backup{}", section.suffix);
+            report.line(&name, "is not set: no script runs when this server stops being the boss");
         }
         if config.keepalived.scripts().next().is_some() {
             report.differences(config);
@@ -65,12 +68,10 @@ impl HooksReport {
 /// Checks the hooks. This waits for their disks.
 pub fn report(config: &Config) -> HooksReport {
     let mut report = HooksReport::begun(config);
-    let me = config.cluster.state.members.find(&config.node.name);
-    let needs_none = me.is_some_and(|member| member.kind != Kind::Voter);
     let mut refused = keepalived::refused(&config.keepalived);
     refused.retain(|refused| !is_about_this_shell(&refused.reason));
     let mut unread = None;
-    if !needs_none || config.hooks.directory.exists() {
+    if config.may_be_boss() || config.hooks.directory.exists() {
         match HookDirectory::read(&config.hooks.directory) {
             Ok(found) => {
                 for hook in &found.hooks {
@@ -91,6 +92,15 @@ pub fn report(config: &Config) -> HooksReport {
         }
     }
     report.wrong.extend(refused.iter().map(|refused| refused.reason.to_string()).chain(unread));
+    // One file can be the script for all states.
+    let mut seen = BTreeSet::new();
+    report.wrong.retain(|why| seen.insert(why.clone()));
+    if config.is_witness() {
+        for why in std::mem::take(&mut report.wrong) {
+            report.line("not needed here", &why);
+        }
+        return report;
+    }
     for why in report.wrong.clone() {
         report.line("never becomes boss", &why);
     }
@@ -179,6 +189,17 @@ mod tests {
         for part in ["exit status", "is killed after", "in the background"] {
             assert!(with.contains(part) && !without.contains(part), "{part}: {with}{without}");
         }
+    }
+
+    #[test]
+    fn scripts_that_would_never_hear_of_the_end_of_master_are_named() {
+        let home = tempfile::tempdir().expect("a directory");
+        let is_named = |more: &str| {
+            let lines =
+                format!("[keepalived]\nnotify-master = \"/bin/true\"\n{more} = \"/bin/true\"");
+            HooksReport::elsewhere(&config_with(home.path(), &lines)).text.contains("is not set")
+        };
+        assert_eq!(["notify-fault", "notify-backup", "notify"].map(is_named), [true, false, false]);
     }
 
     #[test]

@@ -138,6 +138,10 @@ impl Transitions {
                     };
                     plan(event, &hooks, &facts, started.as_deref(), &scripts)
                 }
+                Err(_) if config.is_witness() => {
+                    is_refused.set(true);
+                    Vec::new()
+                }
                 Err(problem) => {
                     error!(
                         boss_transition = facts.transition,

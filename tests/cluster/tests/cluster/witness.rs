@@ -1,9 +1,11 @@
 //! A witness votes and never becomes boss, but it may have to lead.
 
-use control::model::Kind;
-use harness::Bed;
+use std::fs;
 
-use crate::steps::{drain, leads_and_nobody_acts, quick, renewals, undrain};
+use control::model::Kind;
+use harness::{Bed, bossd};
+
+use crate::steps::{drain, leads_and_nobody_acts, quick, renewals, undrain, whole};
 use crate::three;
 
 #[test]
@@ -45,4 +47,25 @@ fn a_witness_leads_as_a_last_resort_and_hands_over_to_an_undrained_node() {
     assert_eq!(second.index, other);
     let effects = bed.judge(Some(&second));
     assert!(effects.iter().all(|effect| effect.node != "gamma"), "{effects:?}");
+}
+
+#[test]
+fn a_witness_needs_neither_the_scripts_nor_the_interface_that_its_file_names() {
+    let mut plan = three();
+    plan.members[2].kind = Kind::Witness;
+    let mut bed = Bed::prepare(&plan);
+    let file = bed.node(2).dir.join("node.toml");
+    let job = "[keepalived]\nnotify = \"/nowhere/notify.sh\"\n\
+               [[address]]\naddress = [\"192.0.2.10\"]\ninterface = \"nowhere0\"\n";
+    fs::write(&file, fs::read_to_string(&file).expect("ours") + job).expect("ours");
+    let mut check = bed.node(2).command(&bossd());
+    let check = check.arg("--check").arg(bed.node(2).config()).output().expect("it runs");
+    assert!(check.status.success(), "{check:?}");
+    bed.start_all().expect("started");
+    whole(&mut bed);
+    bed.logged(2, "/nowhere");
+    for index in 0..3 {
+        let status = bed.client(index).status().expect("it runs").to_string();
+        assert!(!status.contains("notify.sh") && !status.contains("its hooks"), "{status}");
+    }
 }
