@@ -1,6 +1,6 @@
 //! The table of the members: what each one does, and what is exceptional about it.
 
-use control::model::{Check, CheckState, Kind, Member, Phase, Presence, Standing, Status};
+use control::model::{Check, CheckState, Kind, Level, Member, Phase, Presence, Standing, Status};
 use ratatui::style::{Modifier, Style};
 use ratatui::text::{Line, Span};
 
@@ -115,7 +115,9 @@ fn notes(member: &Member) -> Vec<String> {
     if let Some(held_off) = &member.held_off {
         notes.push(format!("held {}s", held_off.left_ms.div_ceil(1_000)));
     }
-    if member.hooks_ok == Some(false) {
+    if member.alarm.as_ref().is_some_and(|alarm| alarm.level == Level::Unsafe) {
+        notes.push("UNSAFE".to_owned());
+    } else if member.hooks_ok == Some(false) {
         notes.push("hooks refused".to_owned());
     }
     if member.connected && member.vote_lost.is_some() {

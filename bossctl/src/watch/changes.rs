@@ -39,8 +39,12 @@ fn known(at_s: u64, text: String) -> (u64, Change) {
 
 fn boss(entry: &Entry) -> String {
     let Entry { epoch, node, cause, .. } = entry;
-    // The daemon that answers may have started later.
-    let how = if entry.from_start { "became boss" } else { "was boss already" };
+    // The daemon that answers may have started later, or the promote has not ended.
+    let how = match (entry.seen_s, entry.from_start) {
+        (None, _) => "was elected",
+        (Some(_), true) => "became boss",
+        (Some(_), false) => "was boss already",
+    };
     let gap = entry.without_boss_ms.map(|ms| span(Duration::from_millis(ms)));
     let gap = gap.map(|gap| format!(", {gap} after the last one")).unwrap_or_default();
     let check = entry.failed_check.as_ref().map(|check| format!("; {check}"));
@@ -65,7 +69,7 @@ mod tests {
             texts,
             [
                 "alpha became boss, epoch 9 (handover), 900 ms after the last one",
-                "beta was boss already, epoch 8 (handover)",
+                "beta was elected, epoch 8 (handover)",
                 "gamma came back",
                 "beta says: <b>hello</b>",
                 "alpha was boss already, epoch 7 (elected)",

@@ -112,7 +112,9 @@ fn boss(page: &mut Html, view: &View<'_>, index: usize, entry: &Entry) {
         Some(seen_s) => page.raw("before ").exact_time(seen_s, view.now_s),
         None => page.raw("not seen"),
     };
-    page.raw("</p><p><b>").text(&entry.node).raw("</b> became boss</p><p>");
+    // Its promote may not have ended.
+    let how = if entry.seen_s.is_some() { "became boss" } else { "was elected" };
+    page.raw("</p><p><b>").text(&entry.node).raw("</b> ").raw(how).raw("</p><p>");
     let mut parts = vec![cause(view.history, index)];
     parts.extend(without_boss(entry));
     if let Some(acted_ms) = entry.acted_ms.filter(|_| !entry.acts) {
