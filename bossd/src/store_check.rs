@@ -38,7 +38,7 @@ pub fn run(path: &Path, how: &StoreChecking) -> u8 {
         Ok(findings) => {
             // A write error means that a pager was closed.
             let _ = io::stdout().write_all(subject.report(&findings).as_bytes());
-            sysexits::OK
+            if subject.is_too_slow(&findings.figures) { sysexits::UNFIT } else { sysexits::OK }
         }
         Err(why) => refuse(&why, sysexits::UNFIT),
     }
@@ -91,6 +91,7 @@ impl CheckedStore {
         let files = store_files::read_for(config.store.as_ref(), Some(address))?;
         let settings = config.store.as_ref();
         let credentials = store_files::credentials(&config, &files, &place)?;
+        store_files::check_client(&place, credentials.clone(), &files)?;
         Ok(Self {
             address: address.to_owned(),
             place,
@@ -150,6 +151,11 @@ impl CheckedStore {
         Ok(Findings { used_by, figures })
     }
 
+    /// Returns whether bossd would give up most requests before their answer.
+    fn is_too_slow(&self, figures: &Figures) -> bool {
+        span(figures.typical) > self.timing.store_patience()
+    }
+
     fn report(&self, Findings { used_by, figures }: &Findings) -> String {
         let mut text = String::from("store\n");
         let mut line = |label: &str, value: &str| {
@@ -163,14 +169,18 @@ impl CheckedStore {
                 &format!("by a cluster named {cluster}; no other one can have this key"),
             );
         }
-        line("can be a witness", "yes: of 32 writers at the same time one won, 20 times");
+        let yes = if self.is_too_slow(figures) { "only with another timing" } else { "yes" };
+        line(
+            "can be a witness",
+            &format!("{yes}: of 32 writers at the same time one won, 20 times"),
+        );
         let (typical, longest) = (span(figures.typical), span(figures.longest));
         line("answers", &format!("{typical} typically, {longest} at most"));
         let profile = self.timing.profile.name();
         match correction(&self.timing, longest) {
             None => line("timing", &format!("profile {profile} suits it")),
             Some(setting) => {
-                let effect = if typical > self.timing.store_patience() {
+                let effect = if self.is_too_slow(figures) {
                     "bossd does not wait for these answers, so the store has no vote"
                 } else {
                     "if the other server is lost, the boss may have to stop for a moment"

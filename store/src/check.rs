@@ -25,6 +25,11 @@ const MOST_RACES: usize = 3 * RACES;
 const TRIES: usize = 5;
 const PAUSE: Duration = Duration::from_secs(1);
 
+/// The store says that an object has changed, and a read shows that it has not.
+pub const REFUSES_CONDITION: &str = "it refuses a write for its condition, although the object has \
+    not changed. Does a proxy change the ETags? If it is a program, that must be allowed to write, and \
+    must not exit with 1 after an error";
+
 /// The time that writes took.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Figures {
@@ -103,16 +108,10 @@ impl<S: Store + 'static> Check<S> {
     /// Returns the tag of the object, which is created if it is missing.
     async fn begin(&mut self) -> Result<String, Unfit> {
         let found = self.store.read().await.map_err(|why| Unfit::Unreachable(why.to_string()))?;
-        let created = match found {
-            Some(object) => return Ok(object.tag),
-            None => self.write(None).await,
-        };
-        if created == Err(Unfit::Disturbed) && self.read().await?.is_none() {
-            let why = "it says that the object is missing, but also that it exists. If it is a program, \
-                       that must not exit with 1 after an error";
-            return Err(Unfit::NoAnswer(why.to_owned()));
+        match found {
+            Some(object) => Ok(object.tag),
+            None => self.write(None).await.map(|object| object.tag),
         }
-        created.map(|object| object.tag)
     }
 
     /// Writes several times, each time with the tag of the write before, and reads each text again.
@@ -139,7 +138,7 @@ impl<S: Store + 'static> Check<S> {
             self.times.push(started.elapsed());
             match result {
                 Ok(Swap::Done(tag)) => return Ok(Object { tag, bytes }),
-                Ok(Swap::Changed) => return Err(Unfit::Disturbed),
+                Ok(Swap::Changed) => return Err(self.why_changed(expected).await?),
                 Err(Failure::Refused(why)) => return Err(Unfit::NoAnswer(why)),
                 Err(Failure::Unknown(why)) => last = why,
             }
@@ -149,6 +148,16 @@ impl<S: Store + 'static> Check<S> {
             }
         }
         Err(Unfit::NoAnswer(last))
+    }
+
+    /// Finds out why the store has refused a condition that was met.
+    async fn why_changed(&self, expected: Option<&str>) -> Result<Unfit, Unfit> {
+        let found = self.read().await?;
+        Ok(if found.as_ref().map(|object| object.tag.as_str()) == expected {
+            Unfit::NoAnswer(REFUSES_CONDITION.to_owned())
+        } else {
+            Unfit::Disturbed
+        })
     }
 
     /// Writes with a condition that is not met.

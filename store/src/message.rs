@@ -93,6 +93,10 @@ impl Response {
                 "the store refuses the request ({said}): add a line `region = ...` to the \
                  credentials"
             ),
+            (_, "ExpiredToken" | "InvalidToken") => format!(
+                "the store refuses the session token of the credentials ({said}): replace them, \
+                 best with a key that does not expire"
+            ),
             (300..=399, _) => format!(
                 "the store answers with a redirect ({said}), which is not followed: use the \
                  address of the bucket's own region"

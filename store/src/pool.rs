@@ -152,6 +152,14 @@ impl Pool {
                 "the certificate of {host} is for another name ({error}): use a name in the address \
                  that the certificate has"
             )),
+            Some(rustls::Error::InvalidCertificate(CertificateError::Other(why)))
+                if why.to_string().contains("CaUsedAsEndEntity") =>
+            {
+                Failure::Refused(format!(
+                    "{host} shows the certificate of an authority as its own: give it one with \
+                     basicConstraints CA:FALSE"
+                ))
+            }
             Some(rustls::Error::InvalidCertificate(_)) => Failure::Refused(format!(
                 "the certificate of {host} cannot be verified ({error}): name the certificate of \
                  its authority in [store] ca (or --ca of a check), and see that the clock of this \

@@ -36,6 +36,20 @@ impl Protocol {
         })
     }
 
+    /// Returns the failure if the store wants credentials, and the request had none.
+    fn lacks_credentials(&self, response: &Response) -> Result<(), Failure> {
+        match self {
+            Self::S3(s3) if !s3.has_keys() && matches!(response.status, 401 | 403) => {
+                Err(Failure::Refused(format!(
+                    "the store wants credentials ({}), and this server has none: install store.key \
+                     beside cluster.toml, or set [store] credentials",
+                    response.status
+                )))
+            }
+            _ => Ok(()),
+        }
+    }
+
     /// The request for a token that the others need, if this store has such a thing.
     pub(crate) fn login(&self) -> Option<Request> {
         let Self::Etcd(etcd) = self else { return None };
@@ -66,6 +80,7 @@ impl Protocol {
     }
 
     pub(crate) fn object(&self, response: &Response) -> Result<Option<Object>, Failure> {
+        self.lacks_credentials(response)?;
         match self {
             Self::S3(_) => S3::object(response),
             Self::Azure(_) => Azure::object(response),
@@ -76,11 +91,32 @@ impl Protocol {
 
     /// `creates` tells that the condition was that there is no object.
     pub(crate) fn swapped(&self, response: &Response, creates: bool) -> Result<Swap, Failure> {
+        self.lacks_credentials(response)?;
         match self {
             Self::S3(_) => S3::swapped(response),
             Self::Azure(_) => Azure::swapped(response, creates),
             Self::Google(_) => Google::swapped(response),
             Self::Etcd(_) => Etcd::swapped(response),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_refusal_names_credentials_that_are_missing_or_expired() {
+        let place = Place::parse("s3:http://127.0.0.1:9/bucket/web").expect("valid");
+        let protocol = Protocol::new(place, None).expect("a bucket can be open");
+        for (status, code, wanted) in
+            [(403, "AccessDenied", "has none"), (400, "ExpiredToken", "session token")]
+        {
+            let body = format!("<Error><Code>{code}</Code></Error>").into_bytes();
+            let response = Response { status, headers: Vec::new(), body };
+            let read = protocol.object(&response).expect_err("refused");
+            assert!(read.to_string().contains(wanted), "{read}");
+            assert_eq!(protocol.swapped(&response, false), Err(read));
         }
     }
 }

@@ -29,6 +29,10 @@ impl S3 {
         Self { place, signer }
     }
 
+    pub(crate) fn has_keys(&self) -> bool {
+        self.signer.is_some()
+    }
+
     pub(crate) fn read(&self) -> Request {
         self.request("GET", None, Vec::new())
     }

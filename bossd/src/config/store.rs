@@ -95,7 +95,8 @@ pub(super) fn check_store(
     let file = given.map_or_else(|| usual.clone(), |given| given.value);
     let file = credentials::or_file(file, &usual.to_string_lossy());
     Some(StoreConfig {
-        credentials: Some(file).filter(|file| is_given || file.exists()),
+        // A link without a target is a mistake, which the read reports.
+        credentials: Some(file).filter(|file| is_given || file.symlink_metadata().is_ok()),
         ca: ca.map(|given| given.value),
         user: user.map(|given| given.value),
     })

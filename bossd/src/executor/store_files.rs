@@ -58,12 +58,19 @@ pub fn check(config: &Config) -> Result<(), String> {
     let files = for_elector(config)?;
     let address = config::store_of(config).filter(|_| config.node.attach != Attach::Follows);
     let Some(place) = address.and_then(|address| Place::parse(address).ok()) else { return Ok(()) };
-    let Some(path) = place.program().and_then(|argv| argv.first()) else {
-        let credentials = credentials(config, &files, &place)?;
-        // This connects to nothing.
-        return Client::new(place, credentials, &files.ca_pem).map(drop);
-    };
-    check_program(path)
+    check_client(&place, credentials(config, &files, &place)?, &files)
+}
+
+/// Returns why no request could be made to this store. This connects to nothing.
+pub fn check_client(
+    place: &Place,
+    credentials: Option<Credentials>,
+    files: &StoreFiles,
+) -> Result<(), String> {
+    match place.program().and_then(|argv| argv.first()) {
+        Some(path) => check_program(path),
+        None => Client::new(place.clone(), credentials, &files.ca_pem).map(drop),
+    }
 }
 
 /// Returns why the kernel would not start the program of a store.

@@ -15,6 +15,8 @@ use super::{Record, StoreAnswer, Tag};
 pub(super) const WRITE_FAILED: Span = Span::from_secs(60);
 /// After so many failures the store counts as lost.
 const AWAY: u32 = 3;
+const REFUSES_CONDITION: &str = "it refuses a write for its condition, although the record has not \
+                                 changed: run `bossctl store check`";
 
 impl Proxy {
     /// Handles the answer to a request. Call [`Proxy::advance`] afterwards.
@@ -27,8 +29,17 @@ impl Proxy {
         if let StoreAnswer::Failed { why } = answer {
             return self.has_failed(now, write.is_some(), why);
         }
-        let Failures { last, of_write, .. } = self.failures;
-        if write.is_some() || !of_write || last.plus(WRITE_FAILED).over_when_both(now) {
+        let says_changed = matches!(answer, StoreAnswer::Changed);
+        let was_said_changed = std::mem::replace(&mut self.is_said_changed, says_changed);
+        let is_untrue = was_said_changed && self.shows_no_change(&answer);
+        let Failures { last, of_write, refuses_condition, .. } = self.failures;
+        // If the store has said that wrongly before, only the next read shows whether writes work.
+        let writes_work = if says_changed {
+            !refuses_condition
+        } else {
+            write.is_some() || (was_said_changed && !is_untrue)
+        };
+        if writes_work || !of_write || last.plus(WRITE_FAILED).over_when_both(now) {
             self.failures = Failures::default();
             self.view.trouble = None;
         }
@@ -52,6 +63,21 @@ impl Proxy {
             StoreAnswer::Changed => self.is_stale = true,
             StoreAnswer::Failed { .. } => {}
         }
+        if is_untrue {
+            // N1: otherwise it would be read and written again without a pause.
+            self.has_failed(now, true, REFUSES_CONDITION.to_owned());
+            self.failures.refuses_condition = true;
+        }
+    }
+
+    /// Returns whether a read has found what was known before.
+    fn shows_no_change(&self, answer: &StoreAnswer) -> bool {
+        match (answer, &self.found) {
+            (StoreAnswer::Missing, Found::Missing) => true,
+            (StoreAnswer::Strange { tag, .. }, Found::Strange(known)) => tag == known,
+            (StoreAnswer::Found { tag, .. }, Found::Record(known)) => *tag == known.tag,
+            _ => false,
+        }
     }
 
     /// The result of a request is unknown.
@@ -60,7 +86,7 @@ impl Proxy {
         self.view.trouble = Some(why);
         let Failures { count, of_write, .. } = self.failures;
         let (count, of_write) = (count.saturating_add(1), of_write || is_write);
-        self.failures = Failures { count, last: now, of_write };
+        self.failures = Failures { count, last: now, of_write, ..self.failures };
     }
 
     fn has_read(&mut self, now: Moment, found: Found) {

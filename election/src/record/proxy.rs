@@ -43,6 +43,8 @@ pub struct Proxy {
     pub(super) found: Found,
     /// The record may have changed: it has to be read before the next write.
     pub(super) is_stale: bool,
+    /// The last answer said that it has.
+    pub(super) is_said_changed: bool,
     /// `None` if the last read does not count any more.
     pub(super) read_at: Option<Moment>,
     /// N7: the life of the record that was bound when a follower last looked.
@@ -91,6 +93,8 @@ pub(super) struct Failures {
     pub last: Moment,
     /// One of them was a write. A read that succeeds does not end them then.
     pub of_write: bool,
+    /// N1: the store has refused a write although the record had not changed.
+    pub refuses_condition: bool,
 }
 
 /// The last record that was seen.
@@ -168,6 +172,7 @@ impl Proxy {
             cluster: node.cluster,
             found: Found::Unknown,
             is_stale: true,
+            is_said_changed: false,
             read_at: None,
             bound: None,
             outstanding: None,

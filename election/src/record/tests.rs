@@ -82,6 +82,8 @@ enum Way {
     /// Requests are carried out, but their answers are lost.
     LosesAnswers,
     Fails,
+    /// Each write is told that its condition is not met.
+    SaysChanged,
 }
 
 /// A server that hears nothing from the other one.
@@ -140,7 +142,11 @@ impl Server {
         while let Some(request) = self.follow_up() {
             self.requests += 1;
             let answer = match self.way {
-                Way::Open => self.store.answer(request.order),
+                Way::SaysChanged if !matches!(request.order, StoreOrder::Read) => {
+                    assert!(self.requests < 1_000, "it asks without a pause");
+                    StoreAnswer::Changed
+                }
+                Way::Open | Way::SaysChanged => self.store.answer(request.order),
                 Way::LosesAnswers => {
                     self.store.answer(request.order);
                     return;
@@ -290,6 +296,19 @@ fn a_store_that_fails_is_asked_with_pauses() {
     alpha.pass_until(|it| begun.elapsed(it.now) >= Span::from_secs(20));
     assert!((5..50).contains(&alpha.requests), "{} requests", alpha.requests);
     assert!(!alpha.node.is_connected(&NodeId::new("tie")));
+    alpha.way = Way::Open;
+    alpha.pass_until(|it| it.node.standing() == Standing::Leader);
+}
+
+#[test]
+fn a_store_that_refuses_each_condition_is_asked_with_pauses_and_has_no_vote() {
+    let mut alpha = Server::start("alpha", 1, Store::new(None));
+    alpha.way = Way::SaysChanged;
+    let begun = alpha.now;
+    alpha.pass_until(|it| begun.elapsed(it.now) >= Span::from_secs(20));
+    assert!(alpha.requests < 100, "{} requests", alpha.requests);
+    assert!(!alpha.node.is_connected(&NodeId::new("tie")));
+    assert!(alpha.proxy.view(alpha.now).trouble.is_some_and(|why| why.contains("condition")));
     alpha.way = Way::Open;
     alpha.pass_until(|it| it.node.standing() == Standing::Leader);
 }

@@ -99,6 +99,14 @@ async fn a_store_that_cannot_be_asked_is_not_judged() {
 }
 
 #[tokio::test]
+async fn a_refusal_without_a_change_is_not_blamed_on_another_writer() {
+    let object = RefCell::new(Some(Object { tag: "0".to_owned(), bytes: Vec::new() }));
+    let memory = Memory { fault: Fault::RenamesTags, object, writes: Cell::default() };
+    let unfit = LocalSet::new().run_until(check(Rc::new(memory))).await.unwrap_err();
+    assert!(unfit.to_string().contains("change the ETags"), "{unfit}");
+}
+
+#[tokio::test]
 async fn another_writer_is_no_fault_of_the_store() {
     let unfit = check_with(Fault::IsShared).await.unwrap();
     assert_eq!(unfit, Unfit::Disturbed);

@@ -63,7 +63,9 @@ impl Seat {
                 }
                 self.fitness.recalled(verdict);
             }
-            StoreResult::Tried(result) => self.trial.ended(now, result),
+            StoreResult::Tried(result) => {
+                self.trial.ended(now, result.in_time_for(&node.state().timing));
+            }
             StoreResult::Checked(result) => {
                 if result.as_ref().is_ok_and(|verdict| verdict.unfit.is_none()) {
                     info!("{} has passed its check", self.store);

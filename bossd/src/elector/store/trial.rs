@@ -2,8 +2,12 @@
 //! the record, so credentials that may not write would otherwise be noticed in a failover, when it is too
 //! late.
 
-use ::store::{Failure, Store};
-use election::{Moment, Span};
+use ::store::check::REFUSES_CONDITION;
+use ::store::{Failure, Store, Swap};
+use election::{Moment, Span, Timing};
+
+use crate::clock;
+use crate::elector::view::store_status::too_slow;
 
 /// The pause after a trial that has failed. It doubles, up to the longest.
 const FIRST_PAUSE: Span = Span::from_secs(5);
@@ -13,7 +17,8 @@ const AFTER_SUCCESS: Span = Span::from_secs(3600);
 
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum TrialResult {
-    MayWrite,
+    /// The write took this long.
+    MayWrite(Span),
     CannotWrite(Failure),
     /// This says nothing about writes. If the record cannot be read either, the proxy reports that.
     CannotRead,
@@ -31,10 +36,29 @@ pub(super) async fn try_write(object: &impl Store, record: &impl Store) -> Trial
         Err(_) => return TrialResult::CannotRead,
     };
     let text = format!("boss trial {:016x}\n", crate::elector::seed());
-    match object.swap(found.as_ref().map(|it| it.tag.as_str()), text.as_bytes()).await {
-        // A store looks at the condition only for those who may write.
-        Ok(_) => TrialResult::MayWrite,
+    let begun = clock::now();
+    let written = object.swap(found.as_ref().map(|it| it.tag.as_str()), text.as_bytes()).await;
+    let took = begun.elapsed(clock::now());
+    match written {
+        Ok(Swap::Done(_)) => TrialResult::MayWrite(took),
+        Ok(Swap::Changed) if object.read().await.is_ok_and(|now| now == found) => {
+            TrialResult::CannotWrite(Failure::Refused(REFUSES_CONDITION.to_owned()))
+        }
+        // A write of an earlier trial may have landed late.
+        Ok(Swap::Changed) => TrialResult::CannotRead,
         Err(failure) => TrialResult::CannotWrite(failure),
+    }
+}
+
+impl TrialResult {
+    /// N1: a write that takes longer than the proxy waits is one without an answer.
+    pub(super) fn in_time_for(self, timing: &Timing) -> Self {
+        match self {
+            Self::MayWrite(took) => {
+                too_slow(timing, took).map_or(self, |why| Self::CannotWrite(Failure::Unknown(why)))
+            }
+            other => other,
+        }
     }
 }
 
@@ -69,7 +93,7 @@ impl WriteTrial {
     pub(super) fn ended(&mut self, now: Moment, result: TrialResult) {
         self.is_running = false;
         match result {
-            TrialResult::MayWrite => {
+            TrialResult::MayWrite(_) => {
                 (self.trouble, self.failures) = (None, 0);
                 return self.repeat_later(now);
             }
@@ -90,6 +114,9 @@ impl WriteTrial {
 
 #[cfg(test)]
 mod tests {
+    use ::store::Object;
+    use election::Profile;
+
     use super::*;
 
     fn at(seconds: u64) -> Moment {
@@ -109,9 +136,34 @@ mod tests {
         trial.ended(at(6), no_answer());
         assert_eq!(trial.trouble(), Some("a write fails: no answer"));
         assert!(!trial.begins(at(15)) && trial.begins(at(16)));
-        trial.ended(at(16), TrialResult::MayWrite);
+        trial.ended(at(16), TrialResult::MayWrite(Span::ZERO));
         assert!(trial.trouble().is_none() && !trial.begins(at(3_615)));
         assert!(trial.begins(at(3_616)), "the permissions may have changed");
+    }
+
+    /// Its object never changes.
+    struct SaysChanged;
+
+    impl Store for SaysChanged {
+        async fn read(&self) -> Result<Option<Object>, Failure> {
+            Ok(Some(Object { tag: "W/1".to_owned(), bytes: Vec::new() }))
+        }
+
+        async fn swap(&self, _: Option<&str>, _: &[u8]) -> Result<Swap, Failure> {
+            Ok(Swap::Changed)
+        }
+    }
+
+    #[tokio::test]
+    async fn a_write_fails_if_its_condition_is_refused_wrongly_or_if_it_is_too_slow() {
+        let refused = Failure::Refused(REFUSES_CONDITION.to_owned());
+        assert_eq!(try_write(&SaysChanged, &SaysChanged).await, TrialResult::CannotWrite(refused));
+        let after = |ms| {
+            TrialResult::MayWrite(Span::from_millis(ms)).in_time_for(&Timing::of(Profile::Pair))
+        };
+        assert_eq!(after(900), TrialResult::MayWrite(Span::from_millis(900)));
+        let TrialResult::CannotWrite(why) = after(1_500) else { panic!("it is too slow") };
+        assert!(why.to_string().contains("lease = \"3s\""), "{why}");
     }
 
     #[test]
@@ -121,7 +173,7 @@ mod tests {
         assert!(trial.begins(at(1)));
         trial.ask();
         assert!(!trial.begins(at(1)));
-        trial.ended(at(1), TrialResult::MayWrite);
+        trial.ended(at(1), TrialResult::MayWrite(Span::ZERO));
         assert!(trial.begins(at(1)));
     }
 }

@@ -42,7 +42,7 @@ pub(crate) fn lease_for(heartbeat: Span, longest: Span) -> u64 {
 }
 
 /// Returns the remedy if the answers of a store usually come after their requests were given up (N1).
-fn too_slow(timing: &Timing, typical: Span) -> Option<String> {
+pub(in crate::elector) fn too_slow(timing: &Timing, typical: Span) -> Option<String> {
     (typical > timing.store_patience()).then(|| {
         let lease = lease_for(timing.heartbeat, typical);
         format!(
