@@ -32,6 +32,7 @@ use super::keepers::new_incarnation::farewell;
 use super::keepers::presence::ToldPresence;
 use super::keepers::renewal::RenewalKeeper;
 use super::keepers::roster::KnownNodes;
+use super::keepers::silent_executor::ExecutorWatch;
 use super::keepers::sleep::GoingToSleep;
 use super::look_ups::LookUps;
 use super::orders::Forwards;
@@ -127,6 +128,7 @@ pub struct Driver {
     pub(super) ignored: Allowance,
     pub(super) known_boss: KnownBoss,
     pub(super) fences: Fences,
+    pub(super) executor_watch: ExecutorWatch,
     pub(super) going_to_sleep: GoingToSleep,
     pub(super) told_presence: ToldPresence,
     pub(super) discovery: Discovery,
@@ -218,6 +220,7 @@ impl Driver {
             pictured: None,
             known_boss: KnownBoss::default(),
             fences: Fences::default(),
+            executor_watch: ExecutorWatch::default(),
             going_to_sleep: GoingToSleep::default(),
             told_presence: ToldPresence::default(),
             discovery,
@@ -317,8 +320,8 @@ impl Driver {
             DriverEvent::Store(news) => self.handle_store(news),
             DriverEvent::Operator(Request::Say(request)) => self.handle_say(request),
             DriverEvent::Operator(request) => {
-                let full = self.background.full_disks(&self.node.state().members);
-                self.forwards.take(request, &mut self.node, &self.peers, &full);
+                let warnings = self.background.warnings(&self.node.state().members);
+                self.forwards.take(request, &mut self.node, &self.peers, &warnings);
             }
             DriverEvent::Reload(request) => self.handle_reload_asked(request),
             DriverEvent::Checked(checked) => self.handle_checked(checked),
@@ -355,6 +358,8 @@ impl Driver {
                 self.roster.told(&peer);
                 if self.is_member(peer.as_str()) {
                     self.lost_members.insert(peer);
+                } else {
+                    self.background.forget(&peer);
                 }
                 self.pictured = None;
             }
@@ -390,7 +395,7 @@ impl Driver {
                 if let Some(why) = &why {
                     warn!(message_id = journal::DISK_SHORTAGE, "{why}");
                 } else {
-                    info!("the disk of the state directory is no longer full or read-only");
+                    info!("the disk of the state directory is no longer warnings or read-only");
                 }
                 self.background.set_trouble(Part::Disk, why);
             }

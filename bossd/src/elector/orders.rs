@@ -1,12 +1,12 @@
 //! Operators' commands. The leader carries them out. Any other node forwards them to the leader
 //! over the peer connections, and the answer returns the same way.
 
-mod disks;
 #[cfg(test)]
 mod first_release;
 pub(super) mod members;
 mod order;
 mod preview;
+mod warnings;
 
 use std::collections::BTreeMap;
 
@@ -16,10 +16,10 @@ use election::{Answer, Command, CommandError, Node, NodeId};
 use tokio::sync::oneshot;
 use tracing::{debug, info};
 
-pub(super) use disks::FullDisks;
 pub use members::MemberOrder;
 pub use order::{ClusterCommand, CommandReport, ForwardedOrder, core_command};
 pub use preview::Foreseen;
+pub(super) use warnings::MemberWarnings;
 
 use self::members::{conflict, too_old};
 use self::order::{done, refusal};
@@ -68,11 +68,11 @@ impl Forwards {
         request: Request,
         node: &mut Node,
         peers: &Peers,
-        full: &FullDisks,
+        warnings: &MemberWarnings,
     ) {
         let ControlRequest { command, by, reply } = match request {
             Request::Change(change) => change,
-            Request::Preview(preview) => return self.take_preview(preview, node, peers, full),
+            Request::Preview(preview) => return self.take_preview(preview, node, peers, warnings),
             // The driver sends messages itself, because they need no leader.
             Request::Say(_) => return,
         };
@@ -80,7 +80,7 @@ impl Forwards {
         if reply.is_closed() {
             return;
         }
-        match self.carry_out(&command, node, peers, full) {
+        match self.carry_out(&command, node, peers, warnings) {
             CommandOutcome::Answered(result) => {
                 let _ = reply.send(result);
             }
@@ -186,7 +186,7 @@ impl Forwards {
         order: ForwardedOrder,
         node: &mut Node,
         peers: &Peers,
-        full: &FullDisks,
+        warnings: &MemberWarnings,
     ) {
         let ForwardedOrder { id, command, uid } = order;
         self.remove_abandoned();
@@ -196,7 +196,7 @@ impl Forwards {
             let text = "this command cannot be forwarded to another node";
             return report(peers, peer, id, Err(Refusal::new(RefusalKind::Refused, text)));
         }
-        match self.carry_out(&command, node, peers, full) {
+        match self.carry_out(&command, node, peers, warnings) {
             CommandOutcome::Answered(result) => report(peers, peer, id, result),
             CommandOutcome::Later { id: own, done } => {
                 self.waiting.insert(own, PendingCommand::Peer { node: peer.to_owned(), id, done });
@@ -224,7 +224,7 @@ impl Forwards {
         command: &ClusterCommand,
         node: &mut Node,
         peers: &Peers,
-        full: &FullDisks,
+        warnings: &MemberWarnings,
     ) -> CommandOutcome {
         // The current second does not count, so that nothing ends too early.
         let order = match core_command(command, clock::wall_s() + 1) {
@@ -248,11 +248,14 @@ impl Forwards {
         {
             return CommandOutcome::Answered(Err(refusal));
         }
-        if let Some(refusal) = full.judge(&order, &before, &mut node.preview(now, &order)) {
+        let preview = &mut node.preview(now, &order);
+        // Only the leader has the facts.
+        let hidden = warnings.hidden_job(&order, &before).filter(|_| preview.refused.is_none());
+        if let Some(refusal) = hidden.or_else(|| warnings.judge(&order, &before, preview)) {
             return CommandOutcome::Answered(Err(refusal));
         }
         let mut done = done(&order, &before);
-        done.text.extend(full.needed_vote(&order, &before));
+        done.text.extend(warnings.needed_vote(&order, &before));
         self.next += 1;
         let id = self.next;
         match node.handle_command(now, id, order) {

@@ -24,7 +24,7 @@ use control::message::Message;
 use control::model::{DemoteTime, VirtualAddress};
 use control::reload::{Change, ReloadOutcome};
 use control::task::{ChangeTask, Task};
-use election::Reason;
+use election::{Reason, Span};
 use serde::{Deserialize, Serialize};
 
 use self::store::{ProgramCall, ProgramOutput, StoreFiles};
@@ -111,7 +111,12 @@ pub enum ToElector {
     Demoting { epoch: u64 },
     /// The answer to a [`ToExecutor::Store`].
     StoreAnswered { ask: u64, answer: Result<ProgramOutput, String> },
+    /// The loop of the executor turns.
+    Alive,
 }
+
+/// The time between two [`ToElector::Alive`]. They wait for the next turn, which comes within a second.
+pub const BETWEEN_ALIVE: Span = Span::from_secs(3);
 
 /// The parts of this server that are monitored. Each has at most one problem at a time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -12,6 +12,7 @@ use crate::{journal, sysexits};
 impl Driver {
     pub(super) fn handle_executor(&mut self, message: ToElector) {
         match message {
+            ToElector::Alive => return self.executor_watch.heard(clock::now()),
             ToElector::Report(report) => {
                 self.node.handle_hook_outcome(clock::now(), report.into());
                 // The executor now waits for a sign of life.

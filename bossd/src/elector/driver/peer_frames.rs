@@ -44,12 +44,12 @@ impl Driver {
                 self.pictured = None;
             }
             Received::Command(order) if is_member => {
-                let full = self.background.full_disks(&self.node.state().members);
-                self.forwards.take_order(peer, order, &mut self.node, &self.peers, &full);
+                let warnings = self.background.warnings(&self.node.state().members);
+                self.forwards.take_order(peer, order, &mut self.node, &self.peers, &warnings);
             }
             Received::Preview(order) if is_member => {
-                let full = self.background.full_disks(&self.node.state().members);
-                Forwards::answer_preview(peer, &order, &self.node, &self.peers, &full);
+                let warnings = self.background.warnings(&self.node.state().members);
+                Forwards::answer_preview(peer, &order, &self.node, &self.peers, &warnings);
             }
             Received::AskMembers if is_member => self.send_member_list(peer),
             Received::MemberList { version, members, is_committed } => {

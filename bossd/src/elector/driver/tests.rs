@@ -19,7 +19,7 @@ use super::*;
 use crate::elector::control::{Caller, ControlRequest};
 use crate::elector::look_ups::tests::here;
 use crate::elector::orders::ClusterCommand;
-use crate::elector::orders::FullDisks;
+use crate::elector::orders::MemberWarnings;
 use crate::elector::peers::health::{Health, HealthAlarm};
 use crate::elector::peers::presence::{Absence, PresenceReport, RecordedChange};
 use crate::elector::peers::wire::{self, Certificate, CertificateDetails, kind};
@@ -318,7 +318,7 @@ async fn a_cluster_is_not_founded_anew_beside_a_member_that_refuses_this_node() 
     let (reply, mut answer) = oneshot::channel();
     let (command, by) = (ClusterCommand::FoundAnew, Caller { uid: 0, pid: None });
     let request = Request::Change(ControlRequest { command, by, reply });
-    driver.forwards.take(request, &mut driver.node, &driver.peers, &FullDisks::default());
+    driver.forwards.take(request, &mut driver.node, &driver.peers, &MemberWarnings::default());
     let refusal = answer.try_recv().expect("answered").expect_err("alpha is running");
     assert!(refusal.text.starts_with("alpha refuses this node"), "{refusal}");
 }

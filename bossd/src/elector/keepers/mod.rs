@@ -17,6 +17,7 @@ mod program;
 pub(super) mod renewal;
 pub(super) mod roster;
 mod settings;
+pub(super) mod silent_executor;
 pub(super) mod sleep;
 pub(super) mod tell_health;
 
@@ -42,6 +43,7 @@ impl Driver {
             self.handle_new_state(&state);
         }
         self.end_expired(&state);
+        self.watch_executor(now);
         self.send_new_health(now);
         self.tell_new_presence(now);
         self.allow_member_changes();

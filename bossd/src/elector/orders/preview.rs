@@ -7,7 +7,7 @@ use election::{Command, CommandError, Node, NodeId};
 use serde::{Deserialize, Serialize};
 
 use super::order::{self, ClusterCommand, ForwardedOrder, core_command, kind_of};
-use super::{Forwards, FullDisks, PendingCommand};
+use super::{Forwards, MemberWarnings, PendingCommand};
 use crate::clock;
 use crate::elector::control::PreviewRequest;
 use crate::elector::peers::wire::kind;
@@ -113,14 +113,14 @@ impl Forwards {
         request: PreviewRequest,
         node: &Node,
         peers: &Peers,
-        full: &FullDisks,
+        warnings: &MemberWarnings,
     ) {
         let PreviewRequest { command, by, reply } = request;
         self.remove_abandoned();
         if reply.is_closed() {
             return;
         }
-        match preview_command(&command, node, full) {
+        match preview_command(&command, node, warnings) {
             Err(NotLeader(Some(leader))) => {
                 self.next += 1;
                 let order = ForwardedOrder { id: self.next, command, uid: by.uid };
@@ -145,10 +145,10 @@ impl Forwards {
         order: &ForwardedOrder,
         node: &Node,
         peers: &Peers,
-        full: &FullDisks,
+        warnings: &MemberWarnings,
     ) {
         let result =
-            preview_command(&order.command, node, full).unwrap_or_else(|NotLeader(leader)| {
+            preview_command(&order.command, node, warnings).unwrap_or_else(|NotLeader(leader)| {
                 Err(order::refusal(&CommandError::NotLeader(leader)))
             });
         let foreseen = Foreseen::new(order.id, result);
@@ -175,7 +175,7 @@ struct NotLeader(Option<NodeId>);
 fn preview_command(
     command: &ClusterCommand,
     node: &Node,
-    full: &FullDisks,
+    warnings: &MemberWarnings,
 ) -> Result<Result<Preview, Refusal>, NotLeader> {
     let wanted = match core_command(command, clock::wall_s()) {
         Ok(order) => order,
@@ -187,7 +187,7 @@ fn preview_command(
         return Err(NotLeader(leader));
     }
     let leader = node.snapshot(now);
-    let for_disks = full.judge(&wanted, &leader, &mut foreseen);
+    let for_disks = warnings.judge(&wanted, &leader, &mut foreseen);
     let Some(text) = sentence(&wanted, &foreseen) else {
         let text = "only a drain, a resignation or a switchover can be previewed";
         return Ok(Err(Refusal::new(RefusalKind::Refused, text)));
@@ -195,7 +195,7 @@ fn preview_command(
     let election::Preview { refused, boss, lets_go, successor, candidates } = foreseen;
     let mut text = for_disks.as_ref().map_or(text, |refusal| refusal.text.clone());
     let refusal = refused.as_ref().map(order::refusal).or(for_disks);
-    text.extend(full.needed_vote(&wanted, &leader).filter(|_| refusal.is_none()));
+    text.extend(warnings.needed_vote(&wanted, &leader).filter(|_| refusal.is_none()));
     let paused = refused == Some(CommandError::Paused);
     let candidate = |(node, why_not): (NodeId, Option<String>)| {
         let why_not = why_not.or_else(|| paused.then(|| "the cluster is paused".to_owned()));

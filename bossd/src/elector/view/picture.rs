@@ -149,6 +149,8 @@ pub struct Background {
     timing: Timing,
     /// The executor has ended.
     pub(in crate::elector) executor_gone: bool,
+    /// The executor stands still.
+    executor_silent: bool,
     /// The executor's alarm.
     pub(in crate::elector) alarm: Option<String>,
     /// Why a lost peer could not be confirmed to be off.
@@ -192,6 +194,7 @@ impl Background {
         Self {
             room: Ok(()),
             awake: Ok(()),
+            executor_silent: false,
             timing: config.cluster.state.timing,
             file: prepare::canonical(start)
                 .unwrap_or_else(|_| config.cluster.canonical.clone())
@@ -337,9 +340,25 @@ impl Background {
         Some(self.readiness()).filter(|ready| *ready != before)
     }
 
+    /// Sets whether the executor stands still. Returns whether the node is ready, if that is news.
+    pub fn set_executor_silent(&mut self, is_silent: bool) -> Option<Result<(), String>> {
+        let before = std::mem::replace(&mut self.executor_silent, is_silent);
+        (before != is_silent).then(|| self.readiness())
+    }
+
+    /// Returns whether the hooks can run, or why not.
+    fn runs_hooks(&self) -> Result<(), String> {
+        if self.executor_silent {
+            let why = "the main process of bossd does not respond: see why (ps -l), or kill it \
+                       and start bossd again";
+            return Err(why.to_owned());
+        }
+        self.hooks.ready.clone()
+    }
+
     /// Returns whether this node could be promoted, judged by its own hooks and host.
     fn readiness(&self) -> Result<(), String> {
-        self.hooks.ready.clone().and(self.room.clone()).and(self.awake.clone())
+        self.runs_hooks().and(self.room.clone()).and(self.awake.clone())
     }
 
     /// Records that the timer fired this late.

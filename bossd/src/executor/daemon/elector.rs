@@ -142,6 +142,9 @@ impl Daemon {
         } else if let Some(ready) = self.readiness.look_again(now) {
             self.tell(ToElector::Ready(ready));
         }
+        if self.serving && self.elector_watch.is_alive_due(now) {
+            self.tell(ToElector::Alive);
+        }
         if self.readiness.is_in_order() && self.stopping == Stopping::No {
             self.transitions.repeat_missed(now);
         }

@@ -4,6 +4,8 @@
 
 use election::{Moment, Permit, Span};
 
+use crate::ipc::BETWEEN_ALIVE;
+
 /// An elector sends a message at least once a second. After this long without one it hangs.
 pub(super) const SILENCE: Span = Span::from_secs(10);
 /// The fraction of D for which an elector may stay silent after its permit has expired.
@@ -25,6 +27,8 @@ pub(super) struct ElectorWatch {
     turned: Moment,
     /// A message that a working elector sends at once, and that has not come yet.
     expects: Option<Expected>,
+    /// When the elector is next told that the executor is alive.
+    alive_at: Moment,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -49,12 +53,21 @@ pub(super) enum Hangs {
 impl ElectorWatch {
     /// Starts as if a message had just come.
     pub(super) fn new(now: Moment) -> Self {
-        Self { heard: now, turned: now, expects: None }
+        Self { heard: now, turned: now, expects: None, alive_at: now }
     }
 
     /// A message came, or a new elector started.
     pub(super) fn heard(&mut self, now: Moment) {
         (self.heard, self.expects) = (now, None);
+    }
+
+    /// Returns whether the elector, which watches the executor too, is to hear from it now.
+    pub(super) fn is_alive_due(&mut self, now: Moment) -> bool {
+        let is_due = self.alive_at.over_when_either(now);
+        if is_due {
+            self.alive_at = now.plus(BETWEEN_ALIVE);
+        }
+        is_due
     }
 
     /// The permit has expired. A working elector reports that by itself at the same moment, because

@@ -5,6 +5,7 @@ use std::io::Write;
 use std::os::unix::process::ExitStatusExt;
 
 use control::history::History;
+use control::interface::{ChangeMember, MemberChange};
 use control::model::{Level, Status};
 use harness::{Acting, Bed, Seen, boot_ns, bossd, until};
 use nix::sys::signal::{Signal, kill};
@@ -348,4 +349,26 @@ fn no_script_takes_a_server_for_the_boss_after_the_death_of_its_executor() {
     until("a demote", || wrote(&bed, index, "tries").pop());
     until("an assertion that fails", || (asserts(&bed) == Some(1)).then_some(()));
     assert_ne!(ctl(&bed, index, &["wait", "--for", "boss", "--timeout", "0s"]).0, Some(0));
+}
+
+#[test]
+fn a_server_whose_demote_has_failed_is_removed_only_when_its_job_has_ended() {
+    let mut bed = Bed::prepare(&jobs());
+    for index in 0..3 {
+        does(&bed, index, "demote", FAILS);
+    }
+    bed.start_all().expect("started");
+    let boss = bed.boss();
+    let next = fails_to_let_go(&mut bed, &boss);
+    others_are_alarmed(&mut bed, &boss, true);
+    let (change, node) = (MemberChange::Remove, boss.name.clone());
+    let removal = ChangeMember { change, node, address: None, kind: None, priority: None };
+    let remove = |bed: &Bed| bed.client(next.index).change_member(&removal);
+    // The new leader may refuse it for other reasons first.
+    until("the refusal", || {
+        let refusal = remove(&bed).expect_err("its job may be active").to_string();
+        refusal.contains("may still be active there").then_some(())
+    });
+    cut(&bed, boss.index, false);
+    until("the removal", || remove(&bed).ok());
 }

@@ -1,7 +1,7 @@
 //! Bosses that are cut off while their main process freezes at the end of its lease. What they have
-//! promoted must be demoted before the next boss acts.
+//! promoted must be demoted before the next boss acts. And followers whose main process freezes.
 //!
-//! `tests/run freezes` repeats this with fence windows from the shortest to ten seconds. It sets
+//! `tests/run freezes` repeats the first with fence windows from the shortest to ten seconds. It sets
 //! `BOSS_FREEZE_TIMING`, the lines of `[timing]`, `BOSS_FREEZES`, the number of bosses, and
 //! `BOSS_FREEZE_CLUSTERS`, the number of clusters that share them at the same time.
 
@@ -11,9 +11,11 @@ use std::panic::resume_unwind;
 use std::thread;
 
 use bossctl::playground::cluster::Plan;
-use harness::{Bed, Edge, Line, boot_ns, until_closely};
+use control::interface::Resign;
+use harness::{Acting, Bed, Edge, Line, acting, boot_ns, until_closely};
 use nix::sys::signal::{Signal, kill};
 
+use crate::steps::whole;
 use crate::three;
 
 #[test]
@@ -99,3 +101,48 @@ fn freeze_bosses(timing: String, bosses: usize) -> Vec<u64> {
 
 /// Shorter than the default, and long enough for a machine that runs other tests.
 const TIMING: &str = "profile = \"lan\"\nfence-window = \"400ms\"";
+
+/// Starts three servers, and freezes the executor of the one that would take over. Returns the boss.
+fn with_frozen_successor() -> (Bed, Acting) {
+    let mut plan = three();
+    (plan.members[0].priority, plan.members[1].priority) = (200, 150);
+    let mut bed = Bed::start(&plan);
+    let boss = whole(&mut bed);
+    let successor = bed.node(usize::from(boss.index == 0));
+    kill(successor.executor().expect("it runs"), Signal::SIGSTOP).expect("stopped");
+    (bed, boss)
+}
+
+#[test]
+fn a_follower_whose_executor_is_frozen_only_votes_until_it_continues() {
+    let (mut bed, boss) = with_frozen_successor();
+    let frozen = usize::from(boss.index == 0);
+    let until_alarm = |bed: &mut Bed, index: usize, wanted: bool| {
+        bed.until(&format!("the alarm: {wanted}"), |seen| {
+            let reasons = &seen[index].status()?.posture.reasons;
+            (reasons.iter().any(|it| it.contains("does not respond")) == wanted).then_some(())
+        });
+    };
+    until_alarm(&mut bed, boss.index, true);
+    bed.host_dies(boss.index);
+    let next = bed.boss_after(&boss);
+    assert_ne!(next.index, frozen);
+    kill(bed.node(frozen).executor().expect("it runs"), Signal::SIGCONT).expect("continued");
+    until_alarm(&mut bed, next.index, false);
+    bed.judge(Some(&next));
+}
+
+#[test]
+fn a_node_that_is_elected_with_a_frozen_executor_gives_way() {
+    let (mut bed, boss) = with_frozen_successor();
+    let frozen = usize::from(boss.index == 0);
+    bed.client(boss.index).resign(&Resign { force: None }).expect("two others could");
+    bed.logged(frozen, "has not read its permit");
+    // Its control socket is still open, and nothing answers there.
+    let next = bed.until("the next boss", |seen| acting(seen).filter(|it| it.epoch > boss.epoch));
+    assert_ne!(next.index, frozen);
+    // The permit still waits in its channel.
+    kill(bed.node(frozen).executor().expect("it runs"), Signal::SIGCONT).expect("continued");
+    bed.until("its next elector", |seen| seen[frozen].status()?.boss.as_ref().map(drop));
+    bed.judge(Some(&next));
+}

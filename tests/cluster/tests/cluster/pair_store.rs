@@ -99,6 +99,29 @@ fn the_boss_replaces_a_record_that_only_the_other_server_has_missed() {
 }
 
 #[test]
+fn the_boss_replaces_a_restored_record_that_only_the_other_server_has_read() {
+    let (store, mut bed, boss) = start();
+    let life = |status: &Status| tie(status)?.incarnation.clone();
+    let before = life(&bed.status_of(boss.index));
+    let reload_until = |bed: &Bed, index, request| {
+        let count = store.count(request);
+        reload(bed, index);
+        until(request, || (store.count(request) > count).then_some(()));
+    };
+    reload_until(&bed, boss.index, "PUT web");
+    // From now on, the boss leaves the record alone.
+    ready(&mut bed);
+    reload_until(&bed, 1 - boss.index, "GET web");
+    store.restore(1);
+    reload(&bed, 1 - boss.index);
+    bed.until("another life of the record", |seen| {
+        life(seen[boss.index].status()?).filter(|now| Some(now) != before.as_ref())
+    });
+    assert_eq!(ready(&mut bed), boss);
+    bed.judge(Some(&boss));
+}
+
+#[test]
 fn the_check_finds_a_store_that_only_the_cluster_lists() {
     let (_store, bed, boss) = start();
     let node = bed.node(boss.index);

@@ -4,10 +4,10 @@ use election::{Members, NodeId};
 
 use super::Background;
 use crate::clock;
-use crate::elector::orders::FullDisks;
+use crate::elector::orders::MemberWarnings;
 use crate::elector::peers::health::{Health, LostMember};
 use crate::elector::peers::presence::PresenceReport;
-use crate::elector::view::posture::denies_store;
+use crate::elector::view::posture::{broke_its_word, denies_store};
 use crate::elector::view::store_status::MISSING;
 use crate::ipc::Part;
 use crate::state::directory::HAS_TO_WRITE;
@@ -28,20 +28,28 @@ impl Background {
             || self.has_alarm(member, |text| text.contains(HAS_TO_WRITE))
     }
 
-    /// Returns what the voters have told about their next write.
-    pub(in crate::elector) fn full_disks(&self, members: &Members) -> FullDisks {
-        let warned = members.voting().filter(|it| self.has_full_disk(it)).cloned().collect();
+    /// Returns what the members have told that matters for a command.
+    pub(in crate::elector) fn warnings(&self, members: &Members) -> MemberWarnings {
+        let full = members.voting().filter(|it| self.has_full_disk(it)).cloned().collect();
         let other_lacks_store = members.store().is_some_and(|(tie, _)| {
             members.voting().any(|server| {
                 self.has_alarm(server, |text| denies_store(text, server.as_str(), tie.as_str()))
             })
         });
-        FullDisks { warned, other_lacks_store }
+        let is_alarmed = |node: &&NodeId| {
+            self.healths.of(node).is_some_and(|it| it.alarms.iter().any(|alarm| alarm.is_unsafe))
+        };
+        let alarmed = members.iter().map(|(node, _)| node).filter(is_alarmed).cloned().collect();
+        MemberWarnings { full, other_lacks_store, alarmed }
     }
 
-    /// Returns whether another voter has found no record in the store.
+    /// Returns whether another voter has found no record in the store, or an older one.
     pub(in crate::elector) fn misses_record(&self, members: &Members) -> bool {
-        members.voting().any(|server| self.has_alarm(server, |text| text.contains(MISSING)))
+        let is_older = |text: &str| {
+            members.store().is_some_and(|it| text.starts_with(&broke_its_word(it.0.as_str())))
+        };
+        let is_lost = |text: &str| text.contains(MISSING) || is_older(text);
+        members.voting().any(|server| self.has_alarm(server, is_lost))
     }
 
     fn has_alarm(&self, member: &NodeId, is_it: impl Fn(&str) -> bool) -> bool {
@@ -89,6 +97,11 @@ impl Background {
     pub fn lost(&mut self, member: &NodeId) {
         self.healths.lost(member);
         self.presences.lost(member);
+    }
+
+    /// Forgets a node that is no member. Its last report may have come after its removal.
+    pub fn forget(&mut self, node: &NodeId) {
+        self.healths.retain(|name| name != node);
     }
 
     /// Handles the confirmation that a member's host is off.

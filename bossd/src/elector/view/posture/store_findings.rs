@@ -39,7 +39,7 @@ fn cannot_use(server: &str, tie: &str) -> String {
 }
 
 /// The same for a store that has lost what it had confirmed.
-fn broke_its_word(tie: &str) -> String {
+pub(in crate::elector::view) fn broke_its_word(tie: &str) -> String {
     format!("{tie} broke its word: ")
 }
 

@@ -27,7 +27,7 @@ impl Background {
             (Unsafe, snapshot.stuck.then(|| stuck.to_owned())),
             (Unsafe, self.alarm.clone()),
             // `explain` shows the first problem of a node that is not ready.
-            (Degraded, self.hooks.ready.clone().err().filter(|_| !is_witness)),
+            (Degraded, self.runs_hooks().err().filter(|_| !is_witness)),
             (Degraded, self.room.clone().err()),
             (Degraded, self.fence_trouble.clone()),
             (Degraded, not_renewed),

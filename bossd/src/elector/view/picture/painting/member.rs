@@ -57,7 +57,7 @@ impl Background {
             // Its file may name the scripts of the other servers.
             None
         } else if is_me {
-            Some(self.hooks.ready.is_ok())
+            Some(self.runs_hooks().is_ok())
         } else {
             // Only the leader has the facts, and all members should show the same.
             health.map(|health| health.ready).or(facts.map(|facts| facts.ready))

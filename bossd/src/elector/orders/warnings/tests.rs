@@ -23,8 +23,8 @@ fn preview(lets_go: bool, fit: &[&str]) -> Preview {
     Preview { refused: None, boss: None, lets_go, successor, candidates }
 }
 
-fn full(name: &str) -> FullDisks {
-    FullDisks { warned: vec![NodeId::new(name)], other_lacks_store: false }
+fn full(name: &str) -> MemberWarnings {
+    MemberWarnings { full: vec![NodeId::new(name)], ..MemberWarnings::default() }
 }
 
 fn drain(name: &str, force: bool) -> Command {
@@ -113,7 +113,8 @@ fn a_voter_with_another_state_directory_is_no_spare_vote() {
 fn a_write_that_has_failed_counts_like_a_warning() {
     let mut leader = leader(false);
     leader.peers[0].facts = Some(Facts { disk_ok: false, ..Facts::default() });
-    let judge = |command| FullDisks::default().judge(&command, &leader, &mut preview(false, &[]));
+    let judge =
+        |command| MemberWarnings::default().judge(&command, &leader, &mut preview(false, &[]));
     assert!(judge(drain("alpha", false)).is_some_and(|it| it.text.contains("disk of alpha")));
     assert_eq!(judge(Command::Resume), None, "it can wait for the repair");
 }
@@ -126,7 +127,7 @@ fn the_refusal_of_the_core_comes_first() {
 
 #[test]
 fn a_drain_warns_if_the_vote_of_its_node_is_needed() {
-    let told = |name, leader| FullDisks::default().needed_vote(&drain(name, false), &leader);
+    let told = |name, leader| MemberWarnings::default().needed_vote(&drain(name, false), &leader);
     assert_eq!(told("alpha", leader(true)), None);
     assert_eq!(told("gamma", leader(false)), None, "it is lost already");
     let mut alone = leader(true);

@@ -1,23 +1,28 @@
-//! Refuses an operator's command that a full or read-only disk would turn into a loss of the boss. The
-//! core learns of such a disk only when a write has failed, and the boss has demoted by then. It also
-//! warns of a drain that leaves no vote to spare.
+//! Judges an operator's command by what the members warn of, which the core does not know.
+//!
+//! - A full or read-only disk can turn a command into a loss of the boss. The core learns of such a disk
+//!   only when a write has failed, and the boss has demoted by then.
+//! - A drain may leave no vote to spare.
+//! - A removal would hide that a demote has failed.
 
 use control::interface::{Refusal, RefusalKind};
-use election::{Command, Kind, NodeId, Preview, Snapshot};
+use election::{Command, Kind, MemberChange, NodeId, Preview, Snapshot};
 
 /// Why a node with such a disk is no successor.
 const UNFIT: &str = "its disk is full or read-only";
 
-/// What the members have told about their next write.
+/// What the members have told.
 #[derive(Debug, Default)]
-pub(in crate::elector) struct FullDisks {
-    /// Their disk is likely to refuse it.
-    pub(in crate::elector) warned: Vec<NodeId>,
+pub(in crate::elector) struct MemberWarnings {
+    /// Their disk is likely to refuse the next write.
+    pub(in crate::elector) full: Vec<NodeId>,
     /// The other server of a pair cannot use the store.
     pub(in crate::elector) other_lacks_store: bool,
+    /// They are connected, and raise an alarm of the level UNSAFE.
+    pub(in crate::elector) alarmed: Vec<NodeId>,
 }
 
-impl FullDisks {
+impl MemberWarnings {
     /// Corrects the successor in the core's preview of `command`. Returns the refusal if the command
     /// should not be given to the core. A refusal of the core comes first.
     pub(super) fn judge(
@@ -27,7 +32,7 @@ impl FullDisks {
         preview: &mut Preview,
     ) -> Option<Refusal> {
         let failed = leader.peers.iter().filter(|it| it.facts.is_some_and(|it| !it.disk_ok));
-        let full: Vec<_> = self.warned.iter().chain(failed.map(|peer| &peer.node)).collect();
+        let full: Vec<_> = self.full.iter().chain(failed.map(|peer| &peer.node)).collect();
         if full.is_empty() || preview.refused.is_some() {
             return None;
         }
@@ -55,6 +60,21 @@ impl FullDisks {
         }
         preview.successor = None;
         Some(refusal)
+    }
+
+    /// Refuses to remove a server on which the job may still be active. Its alarm would end with it.
+    pub(super) fn hidden_job(&self, command: &Command, leader: &Snapshot) -> Option<Refusal> {
+        let Command::Member(MemberChange::Remove { node }) = command else { return None };
+        let peer = leader.peers.iter().find(|peer| peer.node == *node)?;
+        let is_idle = peer.facts.is_some_and(|facts| facts.ready);
+        (self.alarmed.contains(node) && !is_idle).then(|| {
+            let text = format!(
+                "{node} stays a member, because the job may still be active there: see `bossctl \
+                 status`. Repair its demote, or end the job by hand and say so there with `bossd \
+                 --clean-up --by-hand`. Then try again"
+            );
+            Refusal::new(RefusalKind::Refused, text)
+        })
     }
 
     /// Returns the clause for a drain of a node whose vote is needed because others are missing. An
