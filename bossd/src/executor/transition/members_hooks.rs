@@ -53,7 +53,7 @@ impl MembersHooks {
     /// Handles the end of a call.
     pub(super) fn ended(&mut self, call: MembersCall, end: CallEnd) {
         if let Some(known) = &mut self.known {
-            known.ended(call.members.clone(), end);
+            known.ended(without_boss(&call.members), end);
         }
         if end == CallEnd::Cancelled {
             self.waiting.get_or_insert(call);
@@ -88,7 +88,7 @@ impl Transitions {
     pub(crate) fn set_members(&mut self, facts: HookFacts, members: Vec<ListedMember>) {
         self.set_names(&facts.members);
         if self.members.known.is_none() {
-            self.members.known = Some(Knowledge::of(members));
+            self.members.known = Some(Knowledge::of(without_boss(&members)));
         } else {
             self.members.newest = Some(MembersCall { facts, members });
             self.members.waiting.clone_from(&self.members.newest);
@@ -205,6 +205,11 @@ impl Transitions {
     }
 }
 
+/// Another boss is no change of the members.
+fn without_boss(members: &[ListedMember]) -> Vec<ListedMember> {
+    members.iter().map(|member| ListedMember { is_boss: false, ..member.clone() }).collect()
+}
+
 fn tell_first_failures(calls: &[Call], steps: &[Step], failing: &mut BTreeSet<String>) {
     for (call, step) in calls.iter().zip(steps) {
         match step.outcome {
@@ -215,5 +220,29 @@ fn tell_first_failures(calls: &[Call], steps: &[Step], failing: &mut BTreeSet<St
             _ if failing.insert(step.hook.clone()) => tell_failure(call, step),
             _ => {}
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use control::model::Presence::{Connected, Left};
+
+    use super::*;
+
+    #[test]
+    fn an_interrupted_change_is_taken_back_also_if_the_boss_changes_meanwhile() {
+        let list = |presence, is_boss| {
+            let (name, entry) = ("beta".to_owned(), "voter at 10.0.0.2:26770".to_owned());
+            vec![ListedMember { name, entry, is_boss, presence }]
+        };
+        let facts: HookFacts =
+            serde_json::from_str(r#"{"term":1,"reason":"","priority":1,"members":[]}"#)
+                .expect("facts");
+        let known = Some(Knowledge::of(list(Connected, false)));
+        let mut hooks = MembersHooks { known, ..MembersHooks::default() };
+        for members in [list(Left, false), list(Connected, true)] {
+            hooks.ended(MembersCall { facts: facts.clone(), members }, CallEnd::Cancelled);
+        }
+        assert_eq!(hooks.news(&list(Connected, false)), ["beta is connected"]);
     }
 }
