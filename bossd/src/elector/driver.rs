@@ -247,6 +247,7 @@ impl Driver {
         let (me, cluster) = (self.background.me(), self.background.cluster());
         info!(message_id = journal::STARTED, "{me} of cluster {cluster} is up");
         self.executor.send(ToExecutor::Serving);
+        self.executor_watch.heard(clock::now());
         let (cleaned, mut cleanings) = mpsc::unbounded_channel();
         loop {
             self.finish_iteration();
@@ -395,7 +396,7 @@ impl Driver {
                 if let Some(why) = &why {
                     warn!(message_id = journal::DISK_SHORTAGE, "{why}");
                 } else {
-                    info!("the disk of the state directory is no longer warnings or read-only");
+                    info!("the disk of the state directory is no longer full or read-only");
                 }
                 self.background.set_trouble(Part::Disk, why);
             }

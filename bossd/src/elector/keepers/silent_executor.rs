@@ -9,15 +9,15 @@ use crate::elector::driver::Driver;
 use crate::ipc::BETWEEN_ALIVE;
 use crate::{journal, sysexits};
 
-/// The executor has missed one message by then, and is late for the next.
-const SILENCE: Span = BETWEEN_ALIVE.times(2);
+/// The executor has stood still for at least four seconds by then.
+const SILENCE: Span = BETWEEN_ALIVE.plus(Span::from_secs(5));
 /// After a longer pause of this process, messages may wait to be read.
 const STOOD_STILL: Span = Span::from_secs(1);
 
 /// When the executor last said that it is alive.
 #[derive(Debug, Default)]
 pub(crate) struct ExecutorWatch {
-    /// `None` before the first time.
+    /// `None` until this elector serves.
     heard: Option<Moment>,
     looked: Moment,
 }
