@@ -52,6 +52,8 @@ pub(super) struct Readiness {
     check: PeriodicCheck<HookCheckResult>,
     /// When the running check began.
     began: Option<Moment>,
+    /// The cluster has made this server a voter, whatever its file says.
+    is_made_voter: bool,
 }
 
 /// What a check needs to read the hooks.
@@ -60,6 +62,8 @@ pub(super) struct HookCheckInput {
     directory: PathBuf,
     /// This member never becomes boss.
     needs_none: bool,
+    /// The file of a witness may name scripts that only the other servers have.
+    pub(super) needs_scripts: bool,
     keepalived: KeepalivedConfig,
     run_directory: PathBuf,
 }
@@ -93,7 +97,14 @@ impl Readiness {
             changed,
             check,
             began,
+            is_made_voter: false,
         }
+    }
+
+    /// This server can become boss from now on, although its file says otherwise.
+    pub(super) fn set_voter(&mut self) {
+        self.is_made_voter = true;
+        self.check.hurry(Moment::default());
     }
 
     /// Sets a new configuration, and checks its hooks soon.
@@ -211,7 +222,9 @@ impl Readiness {
     #[allow(clippy::disallowed_methods, reason = "the check is on a thread")]
     fn seen(&mut self, now: Moment) -> Option<HookCheckResult> {
         if self.check.is_due(now) {
-            let (question, survivors) = (HookCheckInput::of(&self.config), self.survivors.clone());
+            let (mut question, survivors) =
+                (HookCheckInput::of(&self.config), self.survivors.clone());
+            question.needs_scripts |= self.is_made_voter;
             self.check.start(now, move || {
                 survivors.look();
                 Some(question.ask())
@@ -247,6 +260,7 @@ impl HookCheckInput {
         Self {
             directory: config.hooks.directory.clone(),
             needs_none: me.is_some_and(|member| member.kind != Kind::Voter),
+            needs_scripts: !config.is_witness(),
             keepalived: config.keepalived.clone(),
             run_directory: config.node.record_directory(),
         }
@@ -274,7 +288,9 @@ impl HookCheckInput {
         } else {
             HookDirectory::read(&self.directory).map_err(|error| error.to_string())?
         };
-        directory.refused.extend(keepalived::refused(&self.keepalived));
+        if self.needs_scripts {
+            directory.refused.extend(keepalived::refused(&self.keepalived));
+        }
         Ok(directory)
     }
 }

@@ -70,6 +70,9 @@ pub fn report(config: &Config) -> HooksReport {
     let mut report = HooksReport::begun(config);
     let mut refused = keepalived::refused(&config.keepalived);
     refused.retain(|refused| !is_about_this_shell(&refused.reason));
+    if config.is_witness() && !std::mem::take(&mut refused).is_empty() {
+        report.line("scripts", "some cannot run here, so none is called: a witness needs none");
+    }
     let mut unread = None;
     if config.may_be_boss() || config.hooks.directory.exists() {
         match HookDirectory::read(&config.hooks.directory) {
@@ -95,14 +98,12 @@ pub fn report(config: &Config) -> HooksReport {
     // One file can be the script for all states.
     let mut seen = BTreeSet::new();
     report.wrong.retain(|why| seen.insert(why.clone()));
-    if config.is_witness() {
-        for why in std::mem::take(&mut report.wrong) {
-            report.line("not needed here", &why);
-        }
-        return report;
-    }
     for why in report.wrong.clone() {
         report.line("never becomes boss", &why);
+    }
+    if config.is_witness() {
+        // Its readers, checks and tasks decide nothing.
+        return report;
     }
     let readers = keepalived::useless_readers(&config.keepalived);
     let readers = readers.filter(|why| !is_about_this_shell(why)).map(|why| why.to_string());

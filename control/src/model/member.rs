@@ -36,7 +36,7 @@ pub struct Member {
     /// Set while it is held off: after a failed promote, a resignation, or handovers because of its
     /// health checks.
     pub held_off: Option<HeldOff>,
-    /// Whether its hooks can run; `None` if it has not reported this, or is a witness.
+    /// Whether its hooks can run; `None` if it has not reported this.
     pub hooks_ok: Option<bool>,
     /// The last reported validity of its certificate; `None` if it has not reported this since the
     /// elector of the node that answers has started.

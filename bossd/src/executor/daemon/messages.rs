@@ -18,6 +18,7 @@ impl Daemon {
                 self.machine.borrow_mut().handle_permit(now, permit.into());
             }
             ToExecutor::CanBeBoss => {
+                self.readiness.set_voter();
                 if let Some(stand_in) = &self.environment.stand_in {
                     drop(stand_in.start_once());
                 }

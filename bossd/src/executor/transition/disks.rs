@@ -96,9 +96,19 @@ impl Disks {
         }
     }
 
+    /// The same, and whether the scripts for keepalived can be called. A witness goes on without them.
+    pub(super) fn to_inform(&self, is_known: bool) -> Result<(Vec<Hook>, bool), String> {
+        let has_scripts =
+            self.question.needs_scripts || keepalived::refused(&self.keepalived).is_empty();
+        Ok((self.trusted(is_known)?, has_scripts))
+    }
+
     /// The same for a promote: records and copies the hooks before any of them is called (X5).
     pub(super) fn to_promote(&self) -> Result<PreparedHooks, String> {
-        let hooks = self.trusted(true)?;
+        // A server that its file calls a witness may have become a voter.
+        let mut strict = self.clone();
+        strict.question.needs_scripts = true;
+        let hooks = strict.trusted(true)?;
         if self.shadow {
             return Ok(PreparedHooks { hooks, scripts: Vec::new() });
         }

@@ -107,14 +107,15 @@ impl Transitions {
             let found = tokio::select! {
                 biased;
                 // A transition that is due now does not wait for a disk.
-                _ = cancelled.wait_for(|cancelled| *cancelled) => Ok(Vec::new()),
-                found = run_within(PATIENCE, move || disks.trusted(is_known)) => {
+                _ = cancelled.wait_for(|cancelled| *cancelled) => Ok((Vec::new(), true)),
+                found = run_within(PATIENCE, move || disks.to_inform(is_known)) => {
                     found.unwrap_or_else(|| Err(does_not_answer(&config.hooks.directory)))
                 }
             };
             let calls = match found {
-                Ok(hooks) => {
+                Ok((hooks, has_scripts)) => {
                     let scripts = match event {
+                        _ if !has_scripts => Vec::new(),
                         // A boss is the master whatever its health is.
                         HookEvent::Fault | HookEvent::Recover
                             if facts.state == HookState::Master =>
@@ -137,10 +138,6 @@ impl Transitions {
                         | HookEvent::Message => Vec::new(),
                     };
                     plan(event, &hooks, &facts, started.as_deref(), &scripts)
-                }
-                Err(_) if config.is_witness() => {
-                    is_refused.set(true);
-                    Vec::new()
                 }
                 Err(problem) => {
                     error!(

@@ -2,8 +2,9 @@
 
 use std::fs;
 
+use control::interface::{ChangeMember, MemberChange};
 use control::model::Kind;
-use harness::{Bed, bossd};
+use harness::{Bed, bossd, until};
 
 use crate::steps::{drain, leads_and_nobody_acts, quick, renewals, undrain, whole};
 use crate::three;
@@ -62,10 +63,18 @@ fn a_witness_needs_neither_the_scripts_nor_the_interface_that_its_file_names() {
     let check = check.arg("--check").arg(bed.node(2).config()).output().expect("it runs");
     assert!(check.status.success(), "{check:?}");
     bed.start_all().expect("started");
-    whole(&mut bed);
-    bed.logged(2, "/nowhere");
+    let boss = whole(&mut bed);
+    bed.logged(2, "10-witness succeeded");
     for index in 0..3 {
         let status = bed.client(index).status().expect("it runs").to_string();
         assert!(!status.contains("notify.sh") && !status.contains("its hooks"), "{status}");
     }
+    // As a voter it needs them.
+    let (change, node, kind) = (MemberChange::SetKind, "gamma".to_owned(), Some(Kind::Voter));
+    let change = ChangeMember { change, node, address: None, kind, priority: None };
+    until("the change", || bed.client(boss.index).change_member(&change).ok());
+    bed.until("the alarm", |seen| {
+        let reasons = &seen[boss.index].status()?.posture.reasons;
+        reasons.iter().any(|it| it.contains("notify.sh")).then_some(())
+    });
 }

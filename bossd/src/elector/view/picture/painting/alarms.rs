@@ -1,7 +1,7 @@
 //! The alarms that this node raises itself. It shows them, and tells them to the other members.
 
 use control::model;
-use election::{Kind, Moment, NodeId, Snapshot};
+use election::{Moment, NodeId, Snapshot};
 
 use crate::config::is_of_members;
 use crate::elector::peers::LinkStatus;
@@ -21,13 +21,11 @@ impl Background {
                      so there with `bossd --clean-up --by-hand`";
         let not_renewed = self.not_renewed.as_ref();
         let not_renewed = not_renewed.map(|why| format!("its certificate was not renewed: {why}"));
-        let own = snapshot.state.members.find(&snapshot.me);
-        let is_witness = own.is_some_and(|own| own.kind == Kind::Witness);
         let known = [
             (Unsafe, snapshot.stuck.then(|| stuck.to_owned())),
             (Unsafe, self.alarm.clone()),
             // `explain` shows the first problem of a node that is not ready.
-            (Degraded, self.runs_hooks().err().filter(|_| !is_witness)),
+            (Degraded, self.runs_hooks().err()),
             (Degraded, self.room.clone().err()),
             (Degraded, self.fence_trouble.clone()),
             (Degraded, not_renewed),

@@ -1,7 +1,7 @@
 //! Composes the part of the status about one member.
 
 use control::model::{self, Check};
-use election::{Health, HoldOffCause, Kind, Member, Moment, NodeId, Snapshot, Span, WayBack};
+use election::{Health, HoldOffCause, Member, Moment, NodeId, Snapshot, Span, WayBack};
 
 use super::VERSION;
 use crate::config::Attach;
@@ -53,10 +53,7 @@ impl Background {
                 only_if_lost: limited.is_some(),
             })
         });
-        let hooks_ok = if member.kind == Kind::Witness {
-            // Its file may name the scripts of the other servers.
-            None
-        } else if is_me {
+        let hooks_ok = if is_me {
             Some(self.runs_hooks().is_ok())
         } else {
             // Only the leader has the facts, and all members should show the same.
