@@ -68,9 +68,12 @@ struct Loss {
     epoch: Option<u64>,
 }
 
+/// Returns whether the first member has last reported that it is connected to the second one as its boss.
+type Follows<'f> = &'f dyn Fn(&NodeId, &NodeId) -> bool;
+
 impl Fences {
     /// Returns the commands to run now.
-    fn look(&mut self, now: Moment, snapshot: &Snapshot) -> Vec<FenceOrder> {
+    fn look(&mut self, now: Moment, snapshot: &Snapshot, follows: Follows<'_>) -> Vec<FenceOrder> {
         let mut orders = Vec::new();
         let members = &snapshot.state.members;
         let store = members.store().map(|(store, _)| store);
@@ -116,7 +119,9 @@ impl Fences {
                 }
                 FenceStage::Failed { .. } | FenceStage::Runs(_) | FenceStage::Confirmed => continue,
             };
-            if !silence.heard.plus(GRACE).over_when_either(now) || !is_responsible(snapshot, node) {
+            if !silence.heard.plus(GRACE).over_when_either(now)
+                || !is_responsible(snapshot, node, follows)
+            {
                 continue;
             }
             self.last += 1;
@@ -196,9 +201,13 @@ fn loss(snapshot: &Snapshot, node: &NodeId) -> Loss {
 }
 
 /// Returns whether this node runs the command. It does if a quorum is connected, and this node
-/// leads or is the preferred candidate while no node leads. So a node that has lost its connections
-/// fences no host, and two halves of a cluster do not fence each other.
-fn is_responsible(snapshot: &Snapshot, target: &NodeId) -> bool {
+/// leads or is the preferred candidate while no node leads. So two halves of a cluster do not fence each
+/// other.
+///
+/// A candidate also needs a quorum that has lost the target too. Otherwise the fault may be in its own
+/// network, where the other connections time out a moment later. A store reports nothing, so it does not
+/// count.
+fn is_responsible(snapshot: &Snapshot, target: &NodeId, follows: Follows<'_>) -> bool {
     let me = &snapshot.me;
     let state = &snapshot.state;
     let connected = |node: &NodeId| {
@@ -212,6 +221,13 @@ fn is_responsible(snapshot: &Snapshot, target: &NodeId) -> bool {
         return true;
     }
     if snapshot.leader.as_ref().is_some_and(|leader| leader != target && connected(leader)) {
+        return false;
+    }
+    let store = state.members.store().map(|(store, _)| store);
+    let agrees = |node: &&NodeId| {
+        *node != target && Some(*node) != store && connected(node) && !follows(node, target)
+    };
+    if state.members.voting().filter(agrees).count() < state.members.quorum() {
         return false;
     }
     let could = |node: &NodeId| {
@@ -240,7 +256,8 @@ impl Driver {
             return;
         }
         // At each event, because this also records when each member was heard.
-        for order in self.fences.look(now, &self.node.snapshot(now)) {
+        let follows = |member: &NodeId, boss: &NodeId| self.background.follows(member, boss);
+        for order in self.fences.look(now, &self.node.snapshot(now), &follows) {
             warn!(
                 message_id = journal::FENCE_RUNS,
                 boss_peer = order.target,

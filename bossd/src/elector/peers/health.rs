@@ -48,7 +48,7 @@ pub struct Health {
     /// An extension: [`OBSERVERS`].
     #[serde(skip)]
     pub observers: Option<Arc<[u8]>>,
-    /// The epoch and the name of the acting boss that it follows. An extension: [`BOSS`].
+    /// The epoch and the name of the acting boss that it follows and is connected to. An extension: [`BOSS`].
     #[serde(skip)]
     pub boss: Option<(u64, String)>,
     /// Whether its files have a virtual address. An empty extension: [`HAS_ADDRESS`].

@@ -7,9 +7,12 @@ use std::os::unix::fs::PermissionsExt;
 
 use bossctl::playground::cluster::Plan;
 use control::interface::Resign;
+use harness::store::{StoreServer, with_record};
 use harness::{Acting, Bed, acting, until};
 use nix::sys::signal::{Signal, kill};
 
+use crate::pair::{promises, ready, with_s3_keys};
+use crate::steps::{renewals, whole};
 use crate::three;
 
 /// So long that a node which waits for it can be distinguished from one that does not.
@@ -19,7 +22,10 @@ const WINDOW: &str = "6s";
 /// host it runs.
 fn start(script: &str, timeout: &str) -> (Bed, Acting) {
     let timing = format!("profile = \"lan\"\nfence-window = \"{WINDOW}\"");
-    let mut bed = Bed::prepare(&Plan { timing, ..three() });
+    start_in(Bed::prepare(&Plan { timing, ..three() }), script, timeout)
+}
+
+fn start_in(mut bed: Bed, script: &str, timeout: &str) -> (Bed, Acting) {
     let program = bed.dir().join("fence");
     let text = format!(
         "#!/bin/sh\nd=${{0%/*}}\n\
@@ -144,4 +150,46 @@ fn no_fence_command_runs_after_a_handover_or_the_death_of_a_daemon() {
     bed.agree_on(&fourth);
     assert_eq!(fenced(&bed), []);
     bed.judge(Some(&fourth));
+}
+
+#[test]
+fn a_follower_that_has_lost_only_its_link_to_the_boss_does_not_fence_it() {
+    let (mut bed, _) = start("exit 0", "20s");
+    let boss = whole(&mut bed);
+    // Each of them in turn, because only the preferred one would run the command.
+    for follower in (0..3).filter(|index| *index != boss.index) {
+        let cut = |bed: &Bed, is_cut| {
+            bed.set_cut(follower, boss.index, is_cut);
+            bed.set_cut(boss.index, follower, is_cut);
+        };
+        cut(&bed, true);
+        bed.until("the report of the third", |seen| {
+            seen[follower].status()?.reported_boss.as_ref().map(drop)
+        });
+        renewals(&mut bed, &boss, 10);
+        cut(&bed, false);
+        whole(&mut bed);
+    }
+    assert_eq!(fenced(&bed), []);
+    bed.judge(Some(&boss));
+}
+
+#[test]
+fn in_a_pair_with_a_store_only_a_boss_that_is_lost_is_fenced() {
+    let store = StoreServer::start();
+    let timing = format!("profile = \"pair\"\nfence-window = \"{WINDOW}\"");
+    let plan = Plan { timing, ..harness::plan(&["alpha", "beta"]) };
+    let bed = Bed::prepare(&with_record(plan, &store.address("web")));
+    with_s3_keys(&bed);
+    let (mut bed, _) = start_in(bed, "exit 0", "20s");
+    let boss = ready(&mut bed);
+    bed.set_isolated(boss.index, true);
+    promises(&store, 2);
+    assert_eq!(fenced(&bed), [], "the boss has the vote of the store");
+    bed.set_isolated(boss.index, false);
+    assert_eq!(ready(&mut bed), boss);
+    bed.host_dies(boss.index);
+    let next = bed.boss_after(&boss);
+    assert!(!waited(&bed, &next));
+    bed.judge(Some(&next));
 }

@@ -7,6 +7,9 @@ use election::{Member, Members, Paused, PeerView};
 use super::*;
 use crate::elector::view::explain::tests::beta_follows_alpha;
 
+/// No other member is connected to the boss.
+const NOBODY: Follows<'_> = &|_, _| false;
+
 /// Beta, which could be boss, has lost alpha, which holds the claim. Gamma, a witness, is
 /// connected.
 fn lost() -> Snapshot {
@@ -53,22 +56,22 @@ fn targets(orders: &[FenceOrder]) -> Vec<(&str, Option<u64>)> {
 /// Returns the number of runs within a minute.
 fn ever_run(snapshot: &Snapshot) -> usize {
     let mut fences = Fences::default();
-    (0..600).map(|tenth| fences.look(at(tenth * 100), snapshot).len()).sum()
+    (0..600).map(|tenth| fences.look(at(tenth * 100), snapshot, NOBODY).len()).sum()
 }
 
 #[test]
 fn a_lost_boss_is_fenced_once_it_has_been_silent_for_the_grace() {
     let (mut fences, snapshot) = (Fences::default(), lost());
-    assert_eq!(fences.look(at(0), &snapshot), []);
-    assert_eq!(fences.look(at(999), &snapshot), []);
-    let orders = fences.look(at(1_000), &snapshot);
+    assert_eq!(fences.look(at(0), &snapshot, NOBODY), []);
+    assert_eq!(fences.look(at(999), &snapshot, NOBODY), []);
+    let orders = fences.look(at(1_000), &snapshot, NOBODY);
     assert_eq!(targets(&orders), [("alpha", Some(1_790_000_007))]);
     assert_eq!(orders[0].address, "10.0.0.1:26770");
     assert_eq!(ever_run(&snapshot), 1, "once for a loss, as long as it has not ended");
     let alpha = NodeId::new("alpha");
     assert_eq!(fences.ended(orders[0].run, &snapshot), Some((alpha.clone(), 0)));
     fences.confirmed(&alpha);
-    assert_eq!(fences.look(at(500_000), &snapshot), []);
+    assert_eq!(fences.look(at(500_000), &snapshot, NOBODY), []);
     assert_eq!(fences.trouble(), None);
 }
 
@@ -76,9 +79,9 @@ fn a_lost_boss_is_fenced_once_it_has_been_silent_for_the_grace() {
 fn the_loop_wakes_up_when_a_fence_command_is_due() {
     let (mut fences, snapshot) = (Fences::default(), lost());
     assert_eq!(fences.wake(at(0)), None);
-    fences.look(at(0), &snapshot);
+    fences.look(at(0), &snapshot, NOBODY);
     assert_eq!(fences.wake(at(900)), Some(Span::from_millis(100)));
-    let run = fences.look(at(1_000), &snapshot).first().expect("an order").run;
+    let run = fences.look(at(1_000), &snapshot, NOBODY).first().expect("an order").run;
     let (alpha, _) = fences.ended(run, &snapshot).expect("it counts");
     // The second failure in a row, so the pause is two seconds.
     fences.failed(at(1_000), &alpha, 1, "exit status: 1".to_owned());
@@ -91,9 +94,9 @@ fn a_failing_fence_command_is_retried_with_growing_pauses_and_reported() {
     let (mut fences, snapshot) = (Fences::default(), lost());
     let alpha = NodeId::new("alpha");
     let mut begun = Vec::new();
-    fences.look(at(0), &snapshot);
+    fences.look(at(0), &snapshot, NOBODY);
     for tenth in 10..2_000 {
-        for order in fences.look(at(tenth * 100), &snapshot) {
+        for order in fences.look(at(tenth * 100), &snapshot, NOBODY) {
             begun.push(tenth / 10);
             let (node, failures) = fences.ended(order.run, &snapshot).expect("it counts");
             fences.failed(at(tenth * 100), &node, failures, "exit status: 1".to_owned());
@@ -103,7 +106,7 @@ fn a_failing_fence_command_is_retried_with_growing_pauses_and_reported() {
     assert!(fences.trouble().expect("told").contains("exit status: 1; failures: 9"));
     let mut back = snapshot.clone();
     back.peers[0].connected = true;
-    assert_eq!(fences.look(at(200_000), &back), []);
+    assert_eq!(fences.look(at(200_000), &back, NOBODY), []);
     assert_eq!(fences.trouble(), None, "{alpha} is back");
 }
 
@@ -158,15 +161,15 @@ fn only_one_node_runs_the_fence_command_and_only_with_a_quorum() {
 #[test]
 fn a_fence_result_for_an_earlier_loss_claim_or_life_does_not_count() {
     let run = |fences: &mut Fences, snapshot: &Snapshot| {
-        fences.look(at(0), snapshot);
-        fences.look(at(1_000), snapshot).first().expect("an order").run
+        fences.look(at(0), snapshot, NOBODY);
+        fences.look(at(1_000), snapshot, NOBODY).first().expect("an order").run
     };
     let (mut fences, snapshot) = (Fences::default(), lost());
     let number = run(&mut fences, &snapshot);
     let mut back = snapshot.clone();
     back.peers[0].connected = true;
-    fences.look(at(1_100), &back);
-    fences.look(at(1_200), &snapshot);
+    fences.look(at(1_100), &back, NOBODY);
+    fences.look(at(1_200), &snapshot, NOBODY);
     assert_eq!(fences.ended(number, &snapshot), None, "it was heard in between");
 
     let mut fences = Fences::default();
@@ -185,4 +188,17 @@ fn a_fence_result_for_an_earlier_loss_claim_or_life_does_not_count() {
     lives(&mut other, 2);
     assert_eq!(fences.ended(number, &other), None, "it is another one");
     assert_eq!(fences.ended(number + 1, &snapshot), None, "no fence has this number");
+}
+
+#[test]
+fn a_candidate_does_not_fence_a_boss_that_the_third_voter_follows_but_a_leader_does() {
+    let runs = |snapshot: &Snapshot| {
+        let mut fences = Fences::default();
+        let follows = |member: &NodeId, _: &NodeId| member.as_str() == "gamma";
+        [0, 1_000].map(|ms| fences.look(at(ms), snapshot, &follows).len())
+    };
+    let mut snapshot = lost();
+    assert_eq!(runs(&snapshot), [0, 0]);
+    (snapshot.standing, snapshot.leader) = (Standing::Leader, Some(snapshot.me.clone()));
+    assert_eq!(runs(&snapshot), [0, 1], "gamma has voted since its report");
 }

@@ -188,7 +188,11 @@ impl Background {
             score: snapshot.facts.health.score,
             observers: self.told_observers(),
             has_address: !self.config.addresses.is_empty(),
-            boss: snapshot.boss.as_ref().map(|(node, epoch)| (epoch.0, node.to_string())),
+            boss: (snapshot.boss.as_ref())
+                .filter(|(boss, _)| {
+                    snapshot.peers.iter().all(|it| it.node != *boss || it.connected)
+                })
+                .map(|(node, epoch)| (epoch.0, node.to_string())),
         }
     }
 
