@@ -25,6 +25,7 @@ const PRIORITY: i32 = 10;
 /// From the kernel's `linux/capability.h`.
 const CAP_DAC_READ_SEARCH: u32 = 2;
 const CAP_NET_BIND_SERVICE: u32 = 10;
+const CAP_NET_ADMIN: u32 = 12;
 const CAP_IPC_LOCK: u32 = 14;
 const CAP_SYS_BOOT: u32 = 22;
 const CAP_SYS_NICE: u32 = 23;
@@ -41,6 +42,11 @@ pub const NO_WAITS: u64 = 1 << CAP_SYS_NICE | 1 << CAP_IPC_LOCK;
 /// Returns whether this process can reboot the host. In a sandbox, root alone is not enough.
 pub fn may_reboot() -> bool {
     has_capability(CAP_SYS_BOOT)
+}
+
+/// Returns `false` if the kernel is sure to refuse a virtual address.
+pub fn may_set_addresses() -> bool {
+    capabilities().is_none_or(|set| set >> CAP_NET_ADMIN & 1 == 1)
 }
 
 /// Reboots at once, without stopping services or writing data back. Returns only if that fails.

@@ -286,6 +286,40 @@ const LONGEST_PROCESS: usize = 255;
 /// systemd permits no longer names.
 const LONGEST_UNIT: usize = 255;
 
+impl CheckConfig {
+    /// Returns the checks for these interfaces of `[[address]]`, except those that are in `given` without
+    /// a weight.
+    pub fn of_interfaces<'i>(
+        interfaces: impl Iterator<Item = &'i String>,
+        given: &[Self],
+    ) -> Vec<Self> {
+        /// Has no effect on a check whose first failure counts.
+        const INTERVAL: Span = Span::from_secs(1);
+        let decides = |interface: &str| {
+            given.iter().any(|check| {
+                matches!(&check.kind, CheckKind::Interface(name) if name == interface)
+                    && check.weight.is_none()
+            })
+        };
+        // The name is empty if none was found for an address.
+        let shown = |interface: &String| {
+            if interface.is_empty() { "of [[address]]".to_owned() } else { interface.clone() }
+        };
+        let check = |interface: &String| Self {
+            // No check of the configuration can have this name.
+            name: format!("interface {}", shown(interface)),
+            kind: CheckKind::Interface(interface.clone()),
+            interval: INTERVAL,
+            timeout: INTERVAL,
+            rise: 1,
+            fall: 1,
+            weight: None,
+            user: None,
+        };
+        interfaces.filter(|interface| !decides(interface)).map(check).collect()
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

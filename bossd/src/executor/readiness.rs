@@ -54,6 +54,7 @@ pub(super) struct Readiness {
     began: Option<Moment>,
     /// The cluster has made this server a voter, whatever its file says.
     is_made_voter: bool,
+    may_set_addresses: bool,
 }
 
 /// What a check needs to read the hooks.
@@ -98,6 +99,7 @@ impl Readiness {
             check,
             began,
             is_made_voter: false,
+            may_set_addresses: crate::sys::may_set_addresses(),
         }
     }
 
@@ -156,7 +158,7 @@ impl Readiness {
         // A node may become boss only if it can demote. While such a process exists, it cannot.
         let left = self.survivors.lasting();
         let found = if left.is_empty() {
-            verdict
+            verdict.and_then(|()| self.has_rights())
         } else {
             Err(format!("processes {left:?} of hooks have survived SIGKILL (see ps -l)"))
         };
@@ -174,6 +176,16 @@ impl Readiness {
             self.known = Some(found.clone());
         }
         found
+    }
+
+    /// Returns an error if a promote would lack the right to set the virtual addresses.
+    fn has_rights(&self) -> Result<(), String> {
+        let is_voter = self.is_made_voter || self.config.may_be_boss();
+        if !is_voter || self.config.addresses.is_empty() || self.may_set_addresses {
+            return Ok(());
+        }
+        Err("bossd lacks the capability CAP_NET_ADMIN, which [[address]] needs: run it as root"
+            .to_owned())
     }
 
     /// Logs files that are not run. If an operator forgot to make a hook executable, its job is not
@@ -337,6 +349,19 @@ mod tests {
             }
             std::thread::yield_now();
         }
+    }
+
+    #[test]
+    fn a_voter_that_may_not_set_its_address_is_not_ready() {
+        let mut bench = Bench::new();
+        bench.configure("[[address]]\naddress = \"192.0.2.10\"\ninterface = \"nowhere0\"\n");
+        let config = bench.environment().config.clone();
+        let ready = |may_set_addresses| {
+            let readiness = Readiness::new(config.clone(), None, Survivors::default());
+            told(&mut Readiness { may_set_addresses, ..readiness }, at(1))
+        };
+        assert_eq!(ready(true), Ok(()));
+        assert!(ready(false).is_err_and(|why| why.contains("CAP_NET_ADMIN")));
     }
 
     #[test]

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use control::model::{Check, VirtualAddress};
-use election::{Moment, Span};
+use election::Moment;
 
 use crate::clock;
 use crate::config::{CheckConfig, CheckKind, Config};
@@ -48,29 +48,7 @@ impl Interfaces {
     /// Returns the checks of the interfaces of `[[address]]`, except those that are in `given` without
     /// a weight.
     pub(super) fn implied(&self, given: &[CheckConfig]) -> Vec<CheckConfig> {
-        let decides = |interface: &str| {
-            given.iter().any(|check| {
-                matches!(&check.kind, CheckKind::Interface(name) if name == interface)
-                    && check.weight.is_none()
-            })
-        };
-        let interfaces = self.named.union(&self.used).filter(|interface| !decides(interface));
-        // The name is empty if none was found for an address.
-        let shown = |interface: &String| {
-            if interface.is_empty() { "of [[address]]".to_owned() } else { interface.clone() }
-        };
-        let check = |interface: &String| CheckConfig {
-            // No check of the configuration can have this name.
-            name: format!("interface {}", shown(interface)),
-            kind: CheckKind::Interface(interface.clone()),
-            interval: INTERVAL,
-            timeout: INTERVAL,
-            rise: 1,
-            fall: 1,
-            weight: None,
-            user: None,
-        };
-        interfaces.map(check).collect()
+        CheckConfig::of_interfaces(self.named.union(&self.used), given)
     }
 
     /// Takes over all checks, with what is known about their interfaces. Returns the results.
@@ -128,6 +106,3 @@ impl Interfaces {
         looks.collect()
     }
 }
-
-/// Has no effect on a check whose first failure counts.
-const INTERVAL: Span = Span::from_secs(1);
