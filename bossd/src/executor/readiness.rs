@@ -103,10 +103,11 @@ impl Readiness {
         }
     }
 
-    /// This server can become boss from now on, although its file says otherwise.
-    pub(super) fn set_voter(&mut self) {
-        self.is_made_voter = true;
-        self.check.hurry(Moment::default());
+    /// Sets whether this server can become boss, although its file says otherwise.
+    pub(super) fn set_voter(&mut self, is_voter: bool) {
+        if std::mem::replace(&mut self.is_made_voter, is_voter) != is_voter {
+            self.check.hurry(Moment::default());
+        }
     }
 
     /// Sets a new configuration, and checks its hooks soon.

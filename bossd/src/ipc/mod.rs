@@ -290,8 +290,8 @@ pub enum ToExecutor {
         ask: u64,
         question: Question,
     },
-    /// This node can become boss, although its file says that it cannot.
-    CanBeBoss,
+    /// Whether this node can become boss, although its file says that it cannot.
+    CanBeBoss(bool),
     /// The members, after each change: for the `members` hooks.
     Members {
         /// Passed to the hooks. The executor sets the reason.

@@ -56,7 +56,7 @@ fn obey(mut rest: &[u8]) {
             | ToExecutor::Taken(_)
             | ToExecutor::Fence(_)
             | ToExecutor::MaySleep
-            | ToExecutor::CanBeBoss
+            | ToExecutor::CanBeBoss(_)
             | ToExecutor::CannotStart(_)
             | ToExecutor::LookUp { .. }
             | ToExecutor::Members { .. }

@@ -123,8 +123,8 @@ impl Driver {
                 self.authorities.forget_removed(&state.members);
                 let me = state.members.find(self.background.me());
                 let is_voter = me.is_some_and(|me| me.kind == Kind::Voter);
-                if is_voter && !self.background.config().may_be_boss() {
-                    self.executor.send(ToExecutor::CanBeBoss);
+                if !self.background.config().may_be_boss() {
+                    self.executor.send(ToExecutor::CanBeBoss(is_voter));
                 }
             }
         }

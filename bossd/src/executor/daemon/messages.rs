@@ -17,9 +17,9 @@ impl Daemon {
                 self.transitions.learn_promote(facts);
                 self.machine.borrow_mut().handle_permit(now, permit.into());
             }
-            ToExecutor::CanBeBoss => {
-                self.readiness.set_voter();
-                if let Some(stand_in) = &self.environment.stand_in {
+            ToExecutor::CanBeBoss(is_voter) => {
+                self.readiness.set_voter(is_voter);
+                if let Some(stand_in) = self.environment.stand_in.as_ref().filter(|_| is_voter) {
                     drop(stand_in.start_once());
                 }
             }

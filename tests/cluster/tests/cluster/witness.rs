@@ -69,12 +69,15 @@ fn a_witness_needs_neither_the_scripts_nor_the_interface_that_its_file_names() {
         let status = bed.client(index).status().expect("it runs").to_string();
         assert!(!status.contains("notify.sh") && !status.contains("its hooks"), "{status}");
     }
-    // As a voter it needs them.
-    let (change, node, kind) = (MemberChange::SetKind, "gamma".to_owned(), Some(Kind::Voter));
-    let change = ChangeMember { change, node, address: None, kind, priority: None };
-    until("the change", || bed.client(boss.index).change_member(&change).ok());
-    bed.until("the alarm", |seen| {
-        let reasons = &seen[boss.index].status()?.posture.reasons;
-        reasons.iter().any(|it| it.contains("notify.sh")).then_some(())
-    });
+    // Only as a voter it needs them.
+    for kind in [Kind::Voter, Kind::Witness] {
+        let (change, node) = (MemberChange::SetKind, "gamma".to_owned());
+        let change = ChangeMember { change, node, address: None, kind: Some(kind), priority: None };
+        until("the change", || bed.client(boss.index).change_member(&change).ok());
+        bed.until("an alarm for a voter only", |seen| {
+            let reasons = &seen[boss.index].status()?.posture.reasons;
+            (reasons.iter().any(|it| it.contains("notify.sh")) == (kind == Kind::Voter))
+                .then_some(())
+        });
+    }
 }
