@@ -1,6 +1,7 @@
 //! `[fence]`: decides when to run the command that makes sure that a lost member's host is off, and
 //! whether its result counts. The command runs only if it shortens a wait: for a member whose
-//! promise or claim the others wait for. Only one node runs it, the leader or the node that is to
+//! promise or claim the others wait for, and that a quorum has lost. Only one node
+//! runs it, the leader or the node that is to
 //! lead. A success is treated like the operator's `confirm-dead` (V7), and is ignored if this node
 //! still receives messages from that host.
 
@@ -20,6 +21,9 @@ use crate::journal;
 /// A daemon that died while its host is fine is back within this time. Its host need not be
 /// switched off.
 const GRACE: Span = Span::from_secs(1);
+/// After a failure of the network, all members that run have connected within this time after the first,
+/// and have reported that.
+const SETTLED: Span = Span::from_secs(3);
 /// The pause before a failed command is run again. It doubles each time, up to the longest.
 const FIRST_PAUSE: Span = Span::from_secs(1);
 const LONGEST_PAUSE: Span = Span::from_secs(60);
@@ -28,8 +32,48 @@ const LONGEST_PAUSE: Span = Span::from_secs(60);
 #[derive(Default)]
 pub(crate) struct Fences {
     peers: BTreeMap<NodeId, Silence>,
+    voters: Voters,
     /// The number of the last run.
     last: u64,
+}
+
+/// Since when each other voter is connected.
+#[derive(Default)]
+struct Voters(BTreeMap<NodeId, Moment>);
+
+impl Voters {
+    fn look(&mut self, now: Moment, snapshot: &Snapshot) {
+        let is_here = |node: &NodeId| {
+            snapshot.state.members.has_vote(node)
+                && snapshot.peers.iter().any(|peer| peer.node == *node && peer.connected)
+        };
+        self.0.retain(|node, _| is_here(node));
+        for voter in snapshot.state.members.voting() {
+            if !self.0.contains_key(voter) && is_here(voter) {
+                self.0.insert(voter.clone(), now);
+            }
+        }
+    }
+
+    /// Returns whether a quorum has lost the target. Otherwise the fault may be in the network of this
+    /// node. A store reports nothing, so it counts only for a leader, which has got its vote.
+    fn have_lost(
+        &self,
+        now: Moment,
+        snapshot: &Snapshot,
+        target: &NodeId,
+        reaches: Reaches<'_>,
+    ) -> bool {
+        let members = &snapshot.state.members;
+        let is_store = |node: &NodeId| members.store().is_some_and(|(store, _)| store == node);
+        let agrees = |(voter, since): &(&NodeId, &Moment)| {
+            since.plus(SETTLED).over_when_both(now)
+                && (snapshot.standing == Standing::Leader || !is_store(voter))
+                && !reaches(voter, target)
+        };
+        let own = usize::from(members.has_vote(&snapshot.me));
+        own + self.0.iter().filter(agrees).count() >= members.quorum()
+    }
 }
 
 struct Silence {
@@ -68,15 +112,16 @@ struct Loss {
     epoch: Option<u64>,
 }
 
-/// Returns whether the first member has last reported that it is connected to the second one as its boss.
-type Follows<'f> = &'f dyn Fn(&NodeId, &NodeId) -> bool;
+/// Returns whether the first voter has last reported that it is connected to the second one.
+type Reaches<'r> = &'r dyn Fn(&NodeId, &NodeId) -> bool;
 
 impl Fences {
     /// Returns the commands to run now.
-    fn look(&mut self, now: Moment, snapshot: &Snapshot, follows: Follows<'_>) -> Vec<FenceOrder> {
+    fn look(&mut self, now: Moment, snapshot: &Snapshot, reaches: Reaches<'_>) -> Vec<FenceOrder> {
         let mut orders = Vec::new();
         let members = &snapshot.state.members;
         let store = members.store().map(|(store, _)| store);
+        self.voters.look(now, snapshot);
         for peer in &snapshot.peers {
             let node = &peer.node;
             if store == Some(node) {
@@ -120,7 +165,8 @@ impl Fences {
                 FenceStage::Failed { .. } | FenceStage::Runs(_) | FenceStage::Confirmed => continue,
             };
             if !silence.heard.plus(GRACE).over_when_either(now)
-                || !is_responsible(snapshot, node, follows)
+                || !is_responsible(snapshot, node)
+                || !self.voters.have_lost(now, snapshot, node, reaches)
             {
                 continue;
             }
@@ -200,34 +246,21 @@ fn loss(snapshot: &Snapshot, node: &NodeId) -> Loss {
     Loss { life, epoch }
 }
 
-/// Returns whether this node runs the command. It does if a quorum is connected, and this node
-/// leads or is the preferred candidate while no node leads. So two halves of a cluster do not fence each
-/// other.
-///
-/// A candidate also needs a quorum that has lost the target too. Otherwise the fault may be in its own
-/// network, where the other connections time out a moment later. A store reports nothing, so it does not
-/// count.
-fn is_responsible(snapshot: &Snapshot, target: &NodeId, follows: Follows<'_>) -> bool {
+/// Returns whether this node is the one that runs the command: it leads, or is the preferred candidate
+/// while no node leads.
+fn is_responsible(snapshot: &Snapshot, target: &NodeId) -> bool {
     let me = &snapshot.me;
     let state = &snapshot.state;
     let connected = |node: &NodeId| {
         node == me || snapshot.peers.iter().any(|peer| peer.node == *node && peer.connected)
     };
-    let here = state.members.voting().filter(|node| *node != target && connected(node)).count();
-    if state.paused.is_some() || here < state.members.quorum() {
+    if state.paused.is_some() {
         return false;
     }
     if snapshot.standing == Standing::Leader {
         return true;
     }
     if snapshot.leader.as_ref().is_some_and(|leader| leader != target && connected(leader)) {
-        return false;
-    }
-    let store = state.members.store().map(|(store, _)| store);
-    let agrees = |node: &&NodeId| {
-        *node != target && Some(*node) != store && connected(node) && !follows(node, target)
-    };
-    if state.members.voting().filter(agrees).count() < state.members.quorum() {
         return false;
     }
     let could = |node: &NodeId| {
@@ -249,6 +282,7 @@ impl Driver {
         if self.background.config().fence.is_none() {
             // A reload may have removed the command after it had failed.
             self.fences.peers.clear();
+            self.fences.voters.0.clear();
             self.background.fence_trouble = None;
             return;
         }
@@ -256,8 +290,8 @@ impl Driver {
             return;
         }
         // At each event, because this also records when each member was heard.
-        let follows = |member: &NodeId, boss: &NodeId| self.background.follows(member, boss);
-        for order in self.fences.look(now, &self.node.snapshot(now), &follows) {
+        let reaches = |voter: &NodeId, other: &NodeId| self.background.reaches(voter, other);
+        for order in self.fences.look(now, &self.node.snapshot(now), &reaches) {
             warn!(
                 message_id = journal::FENCE_RUNS,
                 boss_peer = order.target,

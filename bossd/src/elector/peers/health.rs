@@ -48,12 +48,15 @@ pub struct Health {
     /// An extension: [`OBSERVERS`].
     #[serde(skip)]
     pub observers: Option<Arc<[u8]>>,
-    /// The epoch and the name of the acting boss that it follows and is connected to. An extension: [`BOSS`].
+    /// The epoch and the name of the acting boss that it follows. An extension: [`BOSS`].
     #[serde(skip)]
     pub boss: Option<(u64, String)>,
     /// Whether its files have a virtual address. An empty extension: [`HAS_ADDRESS`].
     #[serde(skip)]
     pub has_address: bool,
+    /// The servers with a vote that it is connected to, if it has a vote. An extension: [`VOTERS`].
+    #[serde(skip)]
+    pub voters: Vec<String>,
 }
 
 /// A problem that a node reports to its peers, so that their status shows it too.
@@ -101,6 +104,7 @@ impl Health {
             addresses: Vec::new(),
             observers: None,
             boss: None,
+            voters: Vec::new(),
             ..*self
         };
         let mut extensions = Extensions::new();
@@ -117,6 +121,7 @@ impl Health {
         extensions.extend(self.score.map(|score| (SCORE, to_bytes(&score))));
         extensions.extend(self.boss.as_ref().map(|boss| (BOSS, to_bytes(boss))));
         extensions.extend(self.has_address.then(|| (HAS_ADDRESS, Vec::new())));
+        extensions.extend(list_of(VOTERS, self.voters.clone()));
         let observers = self.observers.as_ref().filter(|bytes| bytes.len() <= LONGEST_EXTENSION);
         extensions.extend(observers.map(|bytes| (OBSERVERS, bytes.to_vec())));
         encode(&body, &extensions)
@@ -134,6 +139,7 @@ impl Health {
         health.score = extensions.get(&SCORE).map(|score| from_bytes(score)).transpose()?;
         health.boss = extensions.get(&BOSS).map(|boss| from_bytes(boss)).transpose()?;
         health.has_address = extensions.contains_key(&HAS_ADDRESS);
+        health.voters = list_in(&extensions, VOTERS)?;
         health.observers = match extensions.get(&OBSERVERS) {
             Some(bytes) if bytes.len() > LONGEST_EXTENSION => {
                 return Err(SchemaError::value("the length of an extension", bytes.len()));
@@ -202,6 +208,8 @@ const OBSERVERS: u16 = 7;
 const BOSS: u16 = 8;
 /// The number of the extension that stands for [`Health::has_address`].
 const HAS_ADDRESS: u16 = 9;
+/// The number of the extension with [`Health::voters`].
+const VOTERS: u16 = 10;
 const MOST_ALARMS: usize = 32;
 /// In bytes.
 const LONGEST_TEXT: usize = 4 * 1024;

@@ -8,7 +8,7 @@ use super::*;
 use crate::elector::view::explain::tests::beta_follows_alpha;
 
 /// No other member is connected to the boss.
-const NOBODY: Follows<'_> = &|_, _| false;
+const NOBODY: Reaches<'_> = &|_, _| false;
 
 /// Beta, which could be boss, has lost alpha, which holds the claim. Gamma, a witness, is
 /// connected.
@@ -46,7 +46,13 @@ fn change(snapshot: &mut Snapshot, how: impl FnOnce(&mut election::ClusterState)
 }
 
 fn at(ms: u64) -> Moment {
-    Moment::default().plus(Span::from_millis(ms))
+    Moment::default().plus(SETTLED).plus(Span::from_millis(ms))
+}
+
+/// Gamma has been connected for long enough.
+fn settled() -> Fences {
+    let voters = Voters([(NodeId::new("gamma"), Moment::default())].into());
+    Fences { voters, ..Fences::default() }
 }
 
 fn targets(orders: &[FenceOrder]) -> Vec<(&str, Option<u64>)> {
@@ -55,13 +61,13 @@ fn targets(orders: &[FenceOrder]) -> Vec<(&str, Option<u64>)> {
 
 /// Returns the number of runs within a minute.
 fn ever_run(snapshot: &Snapshot) -> usize {
-    let mut fences = Fences::default();
+    let mut fences = settled();
     (0..600).map(|tenth| fences.look(at(tenth * 100), snapshot, NOBODY).len()).sum()
 }
 
 #[test]
 fn a_lost_boss_is_fenced_once_it_has_been_silent_for_the_grace() {
-    let (mut fences, snapshot) = (Fences::default(), lost());
+    let (mut fences, snapshot) = (settled(), lost());
     assert_eq!(fences.look(at(0), &snapshot, NOBODY), []);
     assert_eq!(fences.look(at(999), &snapshot, NOBODY), []);
     let orders = fences.look(at(1_000), &snapshot, NOBODY);
@@ -77,7 +83,7 @@ fn a_lost_boss_is_fenced_once_it_has_been_silent_for_the_grace() {
 
 #[test]
 fn the_loop_wakes_up_when_a_fence_command_is_due() {
-    let (mut fences, snapshot) = (Fences::default(), lost());
+    let (mut fences, snapshot) = (settled(), lost());
     assert_eq!(fences.wake(at(0)), None);
     fences.look(at(0), &snapshot, NOBODY);
     assert_eq!(fences.wake(at(900)), Some(Span::from_millis(100)));
@@ -91,7 +97,7 @@ fn the_loop_wakes_up_when_a_fence_command_is_due() {
 
 #[test]
 fn a_failing_fence_command_is_retried_with_growing_pauses_and_reported() {
-    let (mut fences, snapshot) = (Fences::default(), lost());
+    let (mut fences, snapshot) = (settled(), lost());
     let alpha = NodeId::new("alpha");
     let mut begun = Vec::new();
     fences.look(at(0), &snapshot, NOBODY);
@@ -164,7 +170,7 @@ fn a_fence_result_for_an_earlier_loss_claim_or_life_does_not_count() {
         fences.look(at(0), snapshot, NOBODY);
         fences.look(at(1_000), snapshot, NOBODY).first().expect("an order").run
     };
-    let (mut fences, snapshot) = (Fences::default(), lost());
+    let (mut fences, snapshot) = (settled(), lost());
     let number = run(&mut fences, &snapshot);
     let mut back = snapshot.clone();
     back.peers[0].connected = true;
@@ -172,7 +178,7 @@ fn a_fence_result_for_an_earlier_loss_claim_or_life_does_not_count() {
     fences.look(at(1_200), &snapshot, NOBODY);
     assert_eq!(fences.ended(number, &snapshot), None, "it was heard in between");
 
-    let mut fences = Fences::default();
+    let mut fences = settled();
     let number = run(&mut fences, &snapshot);
     let mut later = snapshot.clone();
     change(&mut later, |state| {
@@ -182,7 +188,7 @@ fn a_fence_result_for_an_earlier_loss_claim_or_life_does_not_count() {
     });
     assert_eq!(fences.ended(number, &later), None, "it has acted in between");
 
-    let mut fences = Fences::default();
+    let mut fences = settled();
     let number = run(&mut fences, &snapshot);
     let mut other = snapshot.clone();
     lives(&mut other, 2);
@@ -191,14 +197,19 @@ fn a_fence_result_for_an_earlier_loss_claim_or_life_does_not_count() {
 }
 
 #[test]
-fn a_candidate_does_not_fence_a_boss_that_the_third_voter_follows_but_a_leader_does() {
-    let runs = |snapshot: &Snapshot| {
-        let mut fences = Fences::default();
-        let follows = |member: &NodeId, _: &NodeId| member.as_str() == "gamma";
-        [0, 1_000].map(|ms| fences.look(at(ms), snapshot, &follows).len())
-    };
-    let mut snapshot = lost();
-    assert_eq!(runs(&snapshot), [0, 0]);
-    (snapshot.standing, snapshot.leader) = (Standing::Leader, Some(snapshot.me.clone()));
-    assert_eq!(runs(&snapshot), [0, 1], "gamma has voted since its report");
+fn a_boss_that_the_third_voter_reaches_is_not_fenced() {
+    let (mut fences, snapshot) = (settled(), lost());
+    let reaches = |voter: &NodeId, _: &NodeId| voter.as_str() == "gamma";
+    assert_eq!([0, 9_000].map(|ms| fences.look(at(ms), &snapshot, &reaches).len()), [0, 0]);
+    assert_eq!(fences.look(at(9_100), &snapshot, NOBODY).len(), 1);
+}
+
+#[test]
+fn after_a_failure_of_the_network_the_boss_has_time_to_connect_too() {
+    let (mut fences, snapshot) = (settled(), lost());
+    let mut alone = snapshot.clone();
+    alone.peers[1].connected = false;
+    assert_eq!(fences.look(at(0), &alone, NOBODY), []);
+    let runs = [5_000, 7_999, 8_000].map(|ms| fences.look(at(ms), &snapshot, NOBODY).len());
+    assert_eq!(runs, [0, 0, 1]);
 }

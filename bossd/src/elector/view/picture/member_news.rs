@@ -52,10 +52,9 @@ impl Background {
         members.voting().any(|server| self.has_alarm(server, is_lost))
     }
 
-    /// Returns whether a member has last reported that it is connected to this boss.
-    pub(in crate::elector) fn follows(&self, member: &NodeId, boss: &NodeId) -> bool {
-        let reported = self.healths.of(member).and_then(|health| health.boss.as_ref());
-        reported.is_some_and(|(_, name)| name == boss.as_str())
+    /// Returns whether a voter has last reported that it is connected to another one.
+    pub(in crate::elector) fn reaches(&self, voter: &NodeId, other: &NodeId) -> bool {
+        self.healths.of(voter).is_some_and(|it| it.voters.iter().any(|name| name == other.as_str()))
     }
 
     fn has_alarm(&self, member: &NodeId, is_it: impl Fn(&str) -> bool) -> bool {

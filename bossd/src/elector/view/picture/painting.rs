@@ -188,11 +188,8 @@ impl Background {
             score: snapshot.facts.health.score,
             observers: self.told_observers(),
             has_address: !self.config.addresses.is_empty(),
-            boss: (snapshot.boss.as_ref())
-                .filter(|(boss, _)| {
-                    snapshot.peers.iter().all(|it| it.node != *boss || it.connected)
-                })
-                .map(|(node, epoch)| (epoch.0, node.to_string())),
+            boss: snapshot.boss.as_ref().map(|(node, epoch)| (epoch.0, node.to_string())),
+            voters: connected_voters(snapshot),
         }
     }
 
@@ -310,6 +307,16 @@ fn history(snapshot: &Snapshot) -> Vec<model::Transition> {
 
 fn count(number: usize) -> u32 {
     u32::try_from(number).unwrap_or(u32::MAX)
+}
+
+/// Returns the other servers with a vote that this node is connected to. Only voters need that of each
+/// other, for `[fence]`.
+fn connected_voters(snapshot: &Snapshot) -> Vec<String> {
+    let members = &snapshot.state.members;
+    let is_server = |node: &NodeId| members.store().is_none_or(|(store, _)| store != node);
+    let connected = snapshot.peers.iter().filter(|peer| peer.connected).map(|peer| &peer.node);
+    let voters = connected.filter(|node| members.has_vote(node) && is_server(node));
+    voters.filter(|_| members.has_vote(&snapshot.me)).map(NodeId::to_string).collect()
 }
 
 #[cfg(test)]
