@@ -1,9 +1,8 @@
 //! `[fence]`: decides when to run the command that makes sure that a lost member's host is off, and
 //! whether its result counts. The command runs only if it shortens a wait: for a member whose
-//! promise or claim the others wait for, and that a quorum has lost. Only one node
-//! runs it, the leader or the node that is to
-//! lead. A success is treated like the operator's `confirm-dead` (V7), and is ignored if this node
-//! still receives messages from that host.
+//! promise or claim the others wait for, and that a quorum has lost. Only one node runs it, the
+//! leader or the node that is to lead. A success is treated like the operator's `confirm-dead` (V7), and
+//! is ignored if this node still receives messages from that host.
 
 use std::collections::BTreeMap;
 
