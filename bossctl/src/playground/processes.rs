@@ -2,9 +2,11 @@
 //! instead of recorded, because a daemon can start a new elector at any time, and a crashed
 //! playground leaves no records. Also kills or stops all of them at once, like a host that fails.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsStr;
 use std::fs;
+use std::iter::successors;
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
 use std::time::Duration;
@@ -18,8 +20,8 @@ pub const MARK: &str = "BOSS_PLAYGROUND";
 /// Kills all processes of `dir`, as if their host had lost power. All are stopped before the first
 /// is killed, so that no survivor can clean up. Returns when all have ended, or after one second.
 pub fn kill(dir: &Path) {
-    for pid in &freeze(dir) {
-        let _ = signal(*pid, Signal::SIGKILL);
+    for pid in children_first(freeze(dir), &living()) {
+        let _ = signal(pid, Signal::SIGKILL);
     }
     for _ in 0..LOOKS_AFTER_KILL {
         if of(dir).is_empty() {
@@ -27,6 +29,19 @@ pub fn kill(dir: &Path) {
         }
         std::thread::sleep(BETWEEN_LOOKS);
     }
+}
+
+/// Orders processes for their kill. The death of the executor sends SIGCONT to its children, which would
+/// run until their own turn.
+fn children_first(pids: BTreeSet<Pid>, all: &BTreeMap<Pid, Living>) -> Vec<Pid> {
+    let depth = |pid: &Pid| {
+        let ancestors = successors(all.get(pid), |process| all.get(&process.parent));
+        // The list is not read at one instant, so it could have a circle.
+        ancestors.take(all.len()).count()
+    };
+    let mut pids = Vec::from_iter(pids);
+    pids.sort_by_cached_key(|pid| Reverse(depth(pid)));
+    pids
 }
 
 /// Stops all processes of `dir`, like a paused virtual machine, and returns them. Repeats the
@@ -158,6 +173,19 @@ mod tests {
         for line in others {
             assert!(!is_of_dir(line, dir), "{}", String::from_utf8_lossy(line));
         }
+    }
+
+    #[test]
+    fn children_are_killed_before_their_parents_whatever_their_numbers() {
+        let living = |(pid, parent)| {
+            (
+                Pid::from_raw(pid),
+                Living { parent: Pid::from_raw(parent), group: Pid::from_raw(pid) },
+            )
+        };
+        let all = BTreeMap::from([(20, 1), (30, 20), (10, 30)].map(living));
+        let order = children_first(all.keys().copied().collect(), &all);
+        assert_eq!(order, [10, 30, 20].map(Pid::from_raw));
     }
 
     #[test]
