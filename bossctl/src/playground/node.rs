@@ -8,7 +8,7 @@ use std::net::{SocketAddr, UdpSocket};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use control::client::{Client, ClientError};
 use control::model::Status;
@@ -141,14 +141,15 @@ impl Node {
         processes::of(&self.dir)
     }
 
-    /// Kills all processes at once, as in a power failure.
-    pub fn kill_host(&mut self) {
-        processes::kill(&self.dir);
+    /// Kills all processes at once, as in a power failure. Returns the time since which none has run.
+    pub fn kill_host(&mut self) -> Instant {
+        let since = processes::kill(&self.dir);
         self.frozen = false;
         if let Some(mut child) = self.child.take() {
             // The process was killed, so this returns immediately. An error has no consequence.
             self.ended = child.wait().ok();
         }
+        since
     }
 
     /// Stops all processes, like a paused virtual machine, or resumes them.

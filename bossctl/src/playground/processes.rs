@@ -9,7 +9,7 @@ use std::fs;
 use std::iter::successors;
 use std::os::unix::ffi::OsStrExt;
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, kill as signal};
 use nix::unistd::{Pid, getpgrp};
@@ -19,16 +19,20 @@ pub const MARK: &str = "BOSS_PLAYGROUND";
 
 /// Kills all processes of `dir`, as if their host had lost power. All are stopped before the first
 /// is killed, so that no survivor can clean up. Returns when all have ended, or after one second.
-pub fn kill(dir: &Path) {
-    for pid in children_first(freeze(dir), &living()) {
+/// The result is the time since which none has run.
+pub fn kill(dir: &Path) -> Instant {
+    let (stopped, since) = (freeze(dir), Instant::now());
+    let known = stopped.iter().filter_map(|pid| Some((*pid, stat(pid.as_raw())?))).collect();
+    for pid in children_first(stopped, &known) {
         let _ = signal(pid, Signal::SIGKILL);
     }
     for _ in 0..LOOKS_AFTER_KILL {
         if of(dir).is_empty() {
-            return;
+            break;
         }
         std::thread::sleep(BETWEEN_LOOKS);
     }
+    since
 }
 
 /// Orders processes for their kill. The death of the executor sends SIGCONT to its children, which would

@@ -183,9 +183,12 @@ impl Bed {
 
     /// Kills the whole host of a node, and records that for the judge.
     pub fn host_dies(&mut self, index: usize) {
-        self.cluster.node_mut(index).kill_host();
+        let since = self.cluster.node_mut(index).kill_host();
+        // On a busy machine, the search for its processes can outlast the fence window.
+        let ago = u64::try_from(since.elapsed().as_nanos()).expect("not long");
+        let died_ns = boot_ns() - ago;
         assert!(self.node(index).processes().is_empty(), "something of the host outlived it");
-        let line = format!("{} {} {HOST_DIED} - end\n", boot_ns(), self.node(index).name);
+        let line = format!("{} {} {HOST_DIED} - end\n", died_ns, self.node(index).name);
         let log = OpenOptions::new().create(true).append(true).open(&self.log);
         log.and_then(|mut log| log.write_all(line.as_bytes())).expect("our own log");
     }
