@@ -24,7 +24,7 @@ const RESERVED: usize = 2048;
 /// The periodic messages are shorter, so one call reads each of them with its length.
 const READ_BUFFER: usize = 512;
 
-/// The sending side. Only [`Sender::written`] waits.
+/// The sending side. Only [`Sender::written`] and [`Sender::deliver`] wait.
 #[derive(Debug)]
 pub struct Sender<T> {
     queue: mpsc::Sender<Queued<T>>,
@@ -113,6 +113,11 @@ impl<T> Sender<T> {
     pub async fn written(&self) -> bool {
         let (mark, marked) = oneshot::channel();
         self.queue.send(Queued::Flush(mark)).await.is_ok() && marked.await.is_ok()
+    }
+
+    /// Sends a message, even if the queue is full now, and waits like [`Sender::written`].
+    pub async fn deliver(&self, message: T) -> bool {
+        self.queue.send(Queued::Message(message)).await.is_ok() && self.written().await
     }
 
     /// Queues a periodic message, unless the queue is half full. The rest is reserved for messages

@@ -113,6 +113,9 @@ pub enum ToElector {
     StoreAnswered { ask: u64, answer: Result<ProgramOutput, String> },
     /// The loop of the executor turns.
     Alive,
+    /// The executor has read the permit of this epoch. No effect begins before the elector can read
+    /// this message.
+    Promoting { epoch: u64 },
 }
 
 /// The time between two [`ToElector::Alive`]. They wait for the next turn, which comes within a second.

@@ -13,6 +13,7 @@ impl Driver {
     pub(super) fn handle_executor(&mut self, message: ToElector) {
         match message {
             ToElector::Alive => return self.executor_watch.heard(clock::now()),
+            ToElector::Promoting { epoch } => return self.executor_watch.has_read(Epoch(epoch)),
             ToElector::Report(report) => {
                 self.node.handle_hook_outcome(clock::now(), report.into());
                 // The executor now waits for a sign of life.
@@ -73,6 +74,7 @@ impl Driver {
                 let mut facts = self.hook_facts(Some(epoch), Some(&node), cause.to_string());
                 facts.previous = previous.map(|name| name.to_string());
                 self.permitted = permit.until;
+                self.executor_watch.sent(permit);
                 ToExecutor::Promote { permit: permit.into(), facts }
             }
             Act::Extend { epoch, until } => {

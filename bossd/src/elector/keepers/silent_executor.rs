@@ -1,8 +1,9 @@
 //! Notices an executor that stands still without a permit (PROTOCOL.md 4, "The executor freezes"). No timer
 //! of the kernel ends it, and there may be no service manager. This node then only votes. If it was elected
-//! already, the elector ends, because the cluster would wait for its promote for ever.
+//! already, the elector ends, because the cluster would wait for its promote for ever. It keeps the lease for
+//! an executor that has read its permit, whose effects may be active.
 
-use election::{Command, Moment, Phase, Span};
+use election::{Command, Epoch, Moment, Permit, Phase, Span};
 use tracing::{error, info};
 
 use crate::elector::driver::Driver;
@@ -14,17 +15,33 @@ const SILENCE: Span = BETWEEN_ALIVE.plus(Span::from_secs(5));
 /// After a longer pause of this process, messages may wait to be read.
 const STOOD_STILL: Span = Span::from_secs(1);
 
-/// When the executor last said that it is alive.
+/// What the executor has said about itself.
 #[derive(Debug, Default)]
 pub(crate) struct ExecutorWatch {
     /// `None` until this elector serves.
     heard: Option<Moment>,
     looked: Moment,
+    /// The last permit as it was sent, until the executor has read it.
+    unread: Option<Permit>,
 }
 
 impl ExecutorWatch {
     pub(crate) fn heard(&mut self, now: Moment) {
         (self.heard, self.looked) = (Some(now), now);
+    }
+
+    pub(crate) fn sent(&mut self, permit: Permit) {
+        self.unread = Some(permit);
+    }
+
+    pub(crate) fn has_read(&mut self, epoch: Epoch) {
+        self.unread.take_if(|permit| permit.epoch == epoch);
+    }
+
+    /// Returns whether the last permit has had no effect and can have none. The executor would read it
+    /// before its extensions, and refuse it as over (X1).
+    fn has_missed_permit(&self, now: Moment) -> bool {
+        self.unread.is_some_and(|permit| permit.until.plus(permit.fence).over_when_both(now))
     }
 
     /// Returns for how long this process has run without hearing it.
@@ -40,8 +57,8 @@ impl ExecutorWatch {
 
 impl Driver {
     pub(super) fn watch_executor(&mut self, now: Moment) {
-        let silence = self.executor_watch.silence(now);
-        let is_silent = silence > SILENCE && !self.background.executor_gone;
+        let is_silent =
+            self.executor_watch.silence(now) > SILENCE && !self.background.executor_gone;
         if let Some(ready) = self.background.set_executor_silent(is_silent) {
             if is_silent {
                 error!(
@@ -54,9 +71,7 @@ impl Driver {
             let _ = self.node.handle_command(now, 0, Command::SetReady(ready.is_ok()));
             self.pictured = None;
         }
-        // By then the timer of the kernel has killed an executor that has read the permit.
-        let timing = &self.node.state().timing;
-        let is_over = is_silent && silence > SILENCE.plus(timing.lease).plus(timing.fence);
+        let is_over = is_silent && self.executor_watch.has_missed_permit(now);
         if is_over && matches!(self.node.phase(), Phase::Promoting | Phase::Demoting) {
             error!(
                 message_id = journal::EXECUTOR_HANGS,
@@ -84,5 +99,17 @@ mod tests {
         assert_eq!(watch.silence(at(1_250)), Span::from_millis(250));
         assert_eq!(watch.silence(at(60_000)), Span::from_millis(250));
         assert_eq!(watch.silence(at(60_100)), Span::from_millis(350));
+    }
+
+    #[test]
+    fn a_permit_is_missed_if_it_is_unread_a_fence_window_after_its_first_end() {
+        let mut watch = ExecutorWatch::default();
+        assert!(!watch.has_missed_permit(at(9_000)), "none was sent");
+        watch.sent(Permit { epoch: Epoch(7), until: at(400), fence: Span::from_millis(800) });
+        watch.has_read(Epoch(6));
+        assert!(!watch.has_missed_permit(at(1_199)));
+        assert!(watch.has_missed_permit(at(1_201)));
+        watch.has_read(Epoch(7));
+        assert!(!watch.has_missed_permit(at(9_000)));
     }
 }

@@ -45,9 +45,7 @@ pub(crate) fn lease_for(heartbeat: Span, longest: Span) -> u64 {
 pub(in crate::elector) fn too_slow(timing: &Timing, typical: Span) -> Option<String> {
     (typical > timing.store_patience()).then(|| {
         let lease = lease_for(timing.heartbeat, typical);
-        format!(
-            "it took {typical} in its check, and needs at least lease = \"{lease}s\" in [timing]"
-        )
+        format!("it took {typical} to answer, and needs at least lease = \"{lease}s\" in [timing]")
     })
 }
 
@@ -216,7 +214,7 @@ mod tests {
         let mut slow = StoreFacts { typical: Some(Span::from_millis(1_131)), ..facts() };
         slow.view.trouble = Some("no answer within 1000 ms".to_owned());
         let told = reasons(&with_store(Some(slow), false));
-        assert!(told.contains("in its check, and needs at least lease = \"3s\""), "{told}");
+        assert!(told.contains("to answer, and needs at least lease = \"3s\""), "{told}");
     }
 
     #[test]

@@ -10,11 +10,13 @@ use std::os::unix::process::ExitStatusExt;
 use std::panic::resume_unwind;
 use std::thread;
 
-use bossctl::playground::cluster::Plan;
+use bossctl::playground::cluster::{Place, Plan};
 use control::interface::Resign;
-use harness::{Acting, Bed, Edge, Line, acting, boot_ns, until_closely};
+use control::model::Phase;
+use harness::{Acting, Bed, Edge, Line, Seen, acting, boot_ns, until_closely};
 use nix::sys::signal::{Signal, kill};
 
+use crate::remedies::free_address;
 use crate::steps::whole;
 use crate::three;
 
@@ -144,5 +146,32 @@ fn a_node_that_is_elected_with_a_frozen_executor_gives_way() {
     // The permit still waits in its channel.
     kill(bed.node(frozen).executor().expect("it runs"), Signal::SIGCONT).expect("continued");
     bed.until("its next elector", |seen| seen[frozen].status()?.boss.as_ref().map(drop));
+    bed.judge(Some(&next));
+}
+
+#[test]
+fn without_the_timer_a_node_keeps_the_lease_while_its_frozen_executor_has_promoted() {
+    // A timer needs a queued signal.
+    let launcher = ["prlimit", "--sigpending=0"].map(Into::into).to_vec();
+    let places = [(); 3].map(|()| Place { address: free_address(), launcher: launcher.clone() });
+    let mut bed = Bed::prepare_at(&three(), &places);
+    bed.start_all().expect("started");
+    let boss = whole(&mut bed);
+    bed.logged(boss.index, "timer_create");
+    let timing = bed.status_of(boss.index).timing;
+    let executor = bed.node(boss.index).executor().expect("it runs");
+    kill(executor, Signal::SIGSTOP).expect("stopped");
+    bed.client(boss.index).resign(&Resign { force: None }).expect("two others could");
+    bed.logged(boss.index, "the executor has sent nothing");
+    // Long enough for its elector to end, and for the others to wait for lease and fence window.
+    let end_ns = boot_ns() + 3 * (timing.lease_ms + timing.fence_ms) * 1_000_000;
+    bed.until("the end of the freeze", |seen| {
+        let phases: Vec<_> = seen.iter().map(Seen::phase).collect();
+        assert!(!phases.contains(&None), "an elector has ended: {phases:?}");
+        (boot_ns() > end_ns).then_some(())
+    });
+    assert_eq!(bed.status_of(boss.index).this.phase, Phase::Demoting);
+    kill(executor, Signal::SIGCONT).expect("continued");
+    let next = bed.boss_after(&boss);
     bed.judge(Some(&next));
 }
