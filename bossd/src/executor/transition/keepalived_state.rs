@@ -3,7 +3,7 @@
 //! their files have changed. Scripts and pipes that a reload has added hear the state at the next event.
 
 use crate::config::{Config, KeepalivedConfig};
-use crate::hooks::directory::Hook;
+use crate::hooks::directory::{Hook, HookKind};
 use crate::hooks::keepalived;
 use crate::hooks::plan::HookState;
 
@@ -60,8 +60,9 @@ impl KeepalivedState {
         let calls = keepalived::calls(self.scripts(config), state, priority);
         let mut pipes = keepalived::calls(&config.keepalived, state, priority);
         pipes.retain(|pipe| {
-            let is_same = |call: &Hook| call.path == pipe.path && call.kind == pipe.kind;
-            !pipe.is_program() && !calls.iter().any(is_same)
+            // The reload may have changed no more than the owner.
+            let is_same = |call: &Hook| call.path == pipe.path && line(call) == line(pipe);
+            line(pipe).is_some() && !calls.iter().any(is_same)
         });
         [pipes, calls].concat()
     }
@@ -115,5 +116,42 @@ impl KeepalivedState {
         if self.state.is_none_or(|state| state == HookState::Master) {
             *self = Self::default();
         }
+    }
+}
+
+/// Returns what a call writes to a pipe.
+fn line(call: &Hook) -> Option<&str> {
+    match &call.kind {
+        HookKind::Pipe { line, .. } => Some(line),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::{self, Source, Sources};
+
+    fn with(section: &str) -> Config {
+        let text = format!(
+            "[cluster]\nname = \"web\"\n[[member]]\nname = \"alpha\"\naddress = \"10.0.0.1:26770\"\n\
+             [keepalived]\n{section}"
+        );
+        let cluster = Source { path: "cluster.toml".into(), text };
+        let directory = "/etc/boss".into();
+        let sources = Sources { cluster, node: None, directory, own_address: None };
+        config::parse(&sources, "alpha").expect("valid")
+    }
+
+    #[test]
+    fn after_a_reload_under_the_boss_each_pipe_is_told_backup_once() {
+        let told_after = |reloaded: &str| {
+            let mut state = KeepalivedState::default();
+            state.change(&with("notify-fifo = \"/run/a\""), HookState::Master, 100);
+            let calls = state.calls_to_demote(&with(reloaded), 100);
+            calls.iter().map(|call| call.path.display().to_string()).collect::<Vec<_>>()
+        };
+        assert_eq!(told_after("notify-fifo = \"/run/b\""), ["/run/b", "/run/a"]);
+        assert_eq!(told_after("notify-fifo = \"/run/a\"\nuser = \"nobody\""), ["/run/a"]);
     }
 }
