@@ -42,13 +42,12 @@ struct Voters(BTreeMap<NodeId, Moment>);
 
 impl Voters {
     fn look(&mut self, now: Moment, snapshot: &Snapshot) {
-        let is_here = |node: &NodeId| {
-            snapshot.state.members.has_vote(node)
-                && snapshot.peers.iter().any(|peer| peer.node == *node && peer.connected)
-        };
-        self.0.retain(|node, _| is_here(node));
-        for voter in snapshot.state.members.voting() {
-            if !self.0.contains_key(voter) && is_here(voter) {
+        let members = &snapshot.state.members;
+        let here = snapshot.peers.iter().filter(|it| it.connected && members.has_vote(&it.node));
+        let here: Vec<_> = here.map(|peer| &peer.node).collect();
+        self.0.retain(|node, _| here.contains(&node));
+        for voter in here {
+            if !self.0.contains_key(voter) {
                 self.0.insert(voter.clone(), now);
             }
         }
