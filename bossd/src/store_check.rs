@@ -38,7 +38,7 @@ pub fn run(path: &Path, how: &StoreChecking) -> u8 {
         Ok(findings) => {
             // A write error means that a pager was closed.
             let _ = io::stdout().write_all(subject.report(&findings).as_bytes());
-            if subject.is_too_slow(&findings.figures) { sysexits::UNFIT } else { sysexits::OK }
+            subject.exit_status(&findings)
         }
         Err(why) => refuse(&why, sysexits::UNFIT),
     }
@@ -154,6 +154,10 @@ impl CheckedStore {
     /// Returns whether bossd would give up most requests before their answer.
     fn is_too_slow(&self, figures: &Figures) -> bool {
         span(figures.typical) > self.timing.store_patience()
+    }
+
+    fn exit_status(&self, findings: &Findings) -> u8 {
+        if self.is_too_slow(&findings.figures) { sysexits::UNFIT } else { sysexits::OK }
     }
 
     fn report(&self, Findings { used_by, figures }: &Findings) -> String {
@@ -297,6 +301,22 @@ mod tests {
         assert_eq!(needs(Profile::Pair, 1_100).as_deref(), Some("lease = \"3s\""));
         assert_eq!(needs(Profile::Pair, 1_400).as_deref(), Some("lease = \"3s\""));
         assert_eq!(needs(Profile::Lan, 1_400).as_deref(), Some("lease = \"3s\""));
+    }
+
+    #[test]
+    fn a_store_fails_the_check_if_it_is_usually_too_slow_and_not_for_one_late_answer() {
+        let how = StoreChecking { address: Some("run:/bin/sh web".into()), ..Default::default() };
+        let subject = CheckedStore::find(Path::new("/nowhere/cluster.toml"), &how).expect("valid");
+        for (ms, status, verdict) in
+            [(50, sysexits::OK, "yes:"), (1_100, sysexits::UNFIT, "only with another timing:")]
+        {
+            let typical = Duration::from_millis(ms);
+            let figures = Figures { typical, longest: Duration::from_millis(1_400) };
+            let findings = Findings { used_by: None, figures };
+            let report = subject.report(&findings);
+            assert_eq!(subject.exit_status(&findings), status, "{report}");
+            assert!(report.contains(verdict) && report.contains("lease = \"3s\""), "{report}");
+        }
     }
 
     #[test]

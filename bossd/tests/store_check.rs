@@ -2,7 +2,7 @@
 //! win.
 
 use std::fs::{self, Permissions};
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::Path;
 use std::process::Command;
 
@@ -101,7 +101,7 @@ fn a_program_that_cannot_be_started_is_refused_with_the_remedy() {
         (format!("\u{feff}{STORE}"), 0o755, "byte-order mark"),
     ] {
         let (status, said) = check_script(directory.path(), &script, mode);
-        assert!(status != Some(0) && said.contains(remedy), "{said}");
+        assert!(status == Some(78) && said.contains(remedy), "{said}");
     }
 }
 
@@ -117,4 +117,15 @@ fn a_configuration_without_a_store_is_78_and_names_the_remedy() {
     let said = String::from_utf8_lossy(&output.stderr);
     assert_eq!(output.status.code(), Some(78), "{said}");
     assert!(said.contains("--address") && said.contains("boss-witness(7)"), "{said}");
+}
+
+#[test]
+fn credentials_behind_a_broken_link_are_an_error_of_the_configuration() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let text = "[cluster]\nname = \"web\"\n[[member]]\nname = \"alpha\"\naddress = \"10.0.0.1:26770\"\n\
+                [node]\nname = \"alpha\"\n[store]\n";
+    fs::write(directory.path().join("cluster.toml"), text).expect("ours");
+    symlink("moved-away", directory.path().join("store.key")).expect("ours");
+    let (status, said) = check(directory.path(), KEEPS_ITS_WORD);
+    assert!(status == Some(78) && said.contains("store.key: No such file"), "{said}");
 }

@@ -5,7 +5,7 @@ use std::net::TcpListener;
 use std::sync::Arc;
 use std::thread;
 
-use rcgen::{CertifiedKey, generate_simple_self_signed};
+use rcgen::{BasicConstraints, CertificateParams, IsCa, KeyPair};
 use rustls::{ServerConfig, SupportedProtocolVersion};
 use rustls_pki_types::PrivateKeyDer;
 use store::{Client, Credentials, Failure, Kind, Place, Store};
@@ -14,12 +14,14 @@ use crate::server::{CREDENTIALS, Server, answer};
 
 /// Returns a server for the name `store.example`, and its certificate.
 fn start() -> (Server, String) {
-    start_with(&rustls::version::TLS13)
+    start_with(&rustls::version::TLS13, IsCa::NoCa)
 }
 
-fn start_with(version: &'static SupportedProtocolVersion) -> (Server, String) {
-    let CertifiedKey { cert, signing_key } =
-        generate_simple_self_signed(["store.example".to_owned()]).unwrap();
+fn start_with(version: &'static SupportedProtocolVersion, is_ca: IsCa) -> (Server, String) {
+    let mut params = CertificateParams::new(["store.example".to_owned()]).unwrap();
+    params.is_ca = is_ca;
+    let signing_key = KeyPair::generate().unwrap();
+    let cert = params.self_signed(&signing_key).unwrap();
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let config = ServerConfig::builder_with_provider(provider)
         .with_protocol_versions(&[version])
@@ -45,7 +47,7 @@ fn client(server: &Server, ca: &str) -> Result<Client, String> {
 #[tokio::test]
 async fn a_server_with_a_known_certificate_is_asked() {
     for version in [&rustls::version::TLS13, &rustls::version::TLS12] {
-        let (server, certificate) = start_with(version);
+        let (server, certificate) = start_with(version, IsCa::NoCa);
         let client = client(&server, &certificate).unwrap();
         assert_eq!(client.read().await, Ok(None));
         assert!(client.swap(None, b"text").await.is_ok());
@@ -82,6 +84,18 @@ async fn a_certificate_for_another_name_is_not_blamed_on_its_authority() {
     let client = Client::new(place, Some(credentials), certificate.as_bytes()).unwrap();
     let Err(Failure::Refused(why)) = client.read().await else { panic!("it is refused") };
     assert!(why.contains("another name") && !why.contains("[store] ca"), "{why}");
+}
+
+#[tokio::test]
+async fn a_server_that_shows_the_certificate_of_an_authority_gets_the_remedy() {
+    // `openssl req -x509` makes such a one.
+    let (server, certificate) =
+        start_with(&rustls::version::TLS13, IsCa::Ca(BasicConstraints::Unconstrained));
+    let answer = client(&server, &certificate).unwrap().read().await;
+    assert!(
+        matches!(&answer, Err(Failure::Refused(why)) if why.contains("CA:FALSE")),
+        "{answer:?}"
+    );
 }
 
 #[tokio::test]

@@ -1,4 +1,4 @@
-use control::model::StoreStatus;
+use control::model::{Alarm, StoreStatus};
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 
@@ -28,6 +28,16 @@ fn each_member_is_shown_with_what_it_does_and_what_is_exceptional() {
  3 gamma   lost      -         lost   -       drained,witness
 ";
     assert_eq!(shown(&status(), 1, 80, 4), wanted);
+}
+
+#[test]
+fn a_member_whose_demote_has_failed_is_marked_and_its_hooks_are_not_blamed() {
+    let mut member = status().members.remove(0);
+    member.hooks_ok = Some(false);
+    for (level, wanted) in [(Level::Unsafe, "UNSAFE"), (Level::Degraded, "hooks refused")] {
+        member.alarm = Some(Alarm { level, text: "a demote has failed".to_owned() });
+        assert_eq!(notes(&member), [wanted]);
+    }
 }
 
 #[test]
