@@ -1,5 +1,5 @@
-//! Looks for what a script of keepalived does wrong: it stops keepalived instead of failing, or
-//! sleeps for longer than it may run. Also for scripts that other users can change.
+//! Looks for what a script of keepalived does wrong: it stops keepalived instead of failing, starts a
+//! daemon, or sleeps for longer than it may run. Also for scripts that other users can change.
 
 use std::time::Duration;
 
@@ -28,8 +28,17 @@ pub fn look(script: &HostFile, timeout: Option<Duration>) -> Vec<Remark> {
         remarks.extend(stops);
         remarks.extend(sleeps(&lines, timeout));
         remarks.extend(endless);
+        remarks.extend(starts_daemon(&lines));
     }
     remarks
+}
+
+/// Returns the remark about a script that the kernel cannot start by itself.
+pub fn first_line(script: &HostFile) -> Option<Remark> {
+    let is_text = !script.text.contains(['\0', char::REPLACEMENT_CHARACTER]);
+    let text = "It does not begin with `#!`, so it cannot be started. Add the line `#!/bin/sh`.";
+    (is_text && !script.text.starts_with("#!"))
+        .then(|| Remark { line: Some(1), text: text.to_owned() })
 }
 
 /// Returns the remarks about a command line that stands in keepalived.conf itself.
@@ -79,6 +88,13 @@ fn stops_keepalived(lines: &[Line<'_>]) -> Vec<Remark> {
     let stops = lines[after..].iter();
     let stops = stops.filter(|line| line.tells_keepalived(&STOPS) || line.kills_keepalived());
     stops.map(|line| remark(line, text)).collect()
+}
+
+/// Finds a command that starts a daemon without the service manager.
+fn starts_daemon(lines: &[Line<'_>]) -> Option<Remark> {
+    let text = "It seems to start a daemon. boss ends all that a check leaves running, so that would \
+                run only for a moment. Use `systemctl start`, or give its unit `Restart=always`.";
+    lines.iter().find(|line| line.starts_daemon()).map(|line| remark(line, text))
 }
 
 /// Finds the longest `sleep` if it takes all the time that the check has.
@@ -191,6 +207,42 @@ mod tests {
         assert!(echo.len() == 1 && echo[0].starts_with("5: It ends with `echo`"), "{echo:?}");
         let exit = said("#!/bin/sh\npidof haproxy || systemctl start haproxy\nexit 0\n");
         assert!(exit.len() == 1 && exit[0].starts_with("3: It ends with `exit 0`"), "{exit:?}");
+    }
+
+    #[test]
+    fn a_check_that_starts_a_daemon_itself_is_told_to_use_systemd() {
+        let is_told = |line: &str| {
+            let said = said(&format!("#!/bin/sh\n{line}\npidof nginx\n"));
+            said.iter().any(|it| it.starts_with("2: It seems to start a daemon"))
+        };
+        for line in [
+            "pidof nginx || /usr/local/nginx/sbin/nginx",
+            "haproxy -f /etc/haproxy/haproxy.cfg",
+            "nohup /opt/app/run >/dev/null 2>&1 &",
+            "setsid /opt/app/run",
+            "/opt/app/run & # again",
+        ] {
+            assert!(is_told(line), "{line}");
+        }
+        for line in [
+            "systemctl start nginx",
+            "nginx -t",
+            "haproxy -c -f /etc/haproxy/haproxy.cfg",
+            "curl -fs http://127.0.0.1/ 2>&1 &&",
+            "ps ax | grep -E 'apache|nginx'",
+        ] {
+            assert!(!is_told(line), "{line}");
+        }
+    }
+
+    #[test]
+    fn a_script_needs_a_first_line_and_a_program_does_not() {
+        let is_told = |text: &str| {
+            let script = HostFile { path: "/x".into(), text: text.into(), mode: 0o755, owner: 0 };
+            first_line(&script).is_some()
+        };
+        assert!(is_told("pidof haproxy\n") && is_told("\n#!/bin/sh\n"));
+        assert!(!is_told("#!/bin/sh\n") && !is_told("\u{7f}ELF\0\0"));
     }
 
     #[test]

@@ -60,6 +60,21 @@ impl<'t> Line<'t> {
         })
     }
 
+    /// Returns whether a process stays behind: a well-known daemon, or a command in the background.
+    pub(super) fn starts_daemon(&self) -> bool {
+        let is_start = |words: &Vec<&str>| {
+            let asks = |word: &&str| match base(words[0]) {
+                "haproxy" => ["-c", "-v", "-vv"].contains(word),
+                _ => ["-t", "-T", "-s", "-v", "-V"].contains(word),
+            };
+            // In a pattern such as 'apache|nginx', the name looks like a command.
+            let is_in_pattern = self.text.contains(&format!("|{}", words[0]));
+            DAEMONS.contains(&base(words[0])) && !words.iter().any(asks) && !is_in_pattern
+        };
+        let end = self.text.trim_end();
+        self.commands.iter().any(is_start) || (end.ends_with('&') && !end.ends_with("&&"))
+    }
+
     /// Returns whether the script ends here with a status other than 0.
     pub(super) fn fails(&self) -> bool {
         self.ends().any(|status| status.is_some_and(|status| !["0", "$?"].contains(&status)))
@@ -128,6 +143,9 @@ fn duration(text: &str) -> Option<Duration> {
 }
 
 const SHELLS: [&str; 6] = ["sh", "bash", "dash", "ash", "ksh", "zsh"];
+/// Programs that put themselves, or another one, into the background.
+const DAEMONS: [&str; 7] =
+    ["nginx", "haproxy", "httpd", "redis-server", "mysqld_safe", "setsid", "start-stop-daemon"];
 const BETWEEN_COMMANDS: [char; 8] = [';', '&', '|', '(', ')', '`', '{', '}'];
 /// Words of the shell, and programs that run another one.
 const BEFORE: [&str; 20] = [

@@ -90,7 +90,7 @@ const OWN: &[ExpectedImport] = &[
             texts: &[
                 "group = \"GW\"",
                 "/usr/local/sbin/gw-state",
-                "ip route replace",
+                "ip route prepend",
                 "table 100",
                 "from 10.10.0.0/16",
             ],
@@ -236,7 +236,7 @@ const OWN: &[ExpectedImport] = &[
             texts: &[
                 "group = \"FW\"",
                 "/etc/conntrackd/primary-backup.sh primary",
-                "ip route replace default via 198.51.100.129 dev eth0",
+                "ip route prepend proto 18 default via 198.51.100.129 dev eth0",
             ],
             ..PAIR
         }],

@@ -101,7 +101,7 @@ const SAMPLES: &[ExpectedImport] = &[
             texts: &[
                 "/etc/conntrackd/primary-backup.sh primary",
                 "group = \"EDGE\"",
-                "ip route replace",
+                "ip route prepend",
                 "198.51.100.128/25 via 192.0.2.13",
                 "ip route del",
             ],

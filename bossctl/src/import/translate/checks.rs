@@ -1,4 +1,4 @@
-//! `[[check]]`: everything that keepalived tracks, and the interfaces of its instances.
+//! `[[check]]`: everything that keepalived tracks, and the interfaces of its instances and routes.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use super::names::interface_name;
 use super::secrets::shown;
 use super::toml::{Section, Spread, time};
 use super::weights::{WeightedTracker, mend};
-use super::{processes, programs};
+use super::{processes, programs, routes};
 use crate::import::host::Host;
 
 /// Returns the checks of all servers. `covered` has the interfaces of each server that have virtual
@@ -141,27 +141,32 @@ impl<'w> CheckSections<'w> {
         Some(Draft { look, pace, user: None })
     }
 
-    /// Adds the interfaces of the instances that have no virtual address.
+    /// Adds the interfaces of the instances and routes that have no virtual address.
     fn add_interfaces(&mut self, share: &Share<'_>, findings: &mut Findings) {
         for instance in &share.instances {
             let Some(given) = &instance.interface else { continue };
-            let interface = interface_name(&given.value);
-            let is_covered = self.covered.contains(&interface);
+            let is_covered = self.covered.contains(&interface_name(&given.value));
             if is_covered && !instance.watches_interface {
                 let text = "boss watches the interface of each address, also with \
                             `dont_track_primary`: while it is down, the server cannot be the boss.";
                 findings.add(Kind::New, text, [given.at.clone()]);
             }
-            if is_covered
-                || !instance.watches_interface
-                || !self.interfaces.insert(interface.clone())
-            {
-                continue;
+            if instance.watches_interface {
+                self.require(&given.value);
             }
-            if let Some(name) = self.name(&given.value) {
-                let section = Section::new("[[check]]").with("name", name);
-                self.sections.push(section.with("interface", interface));
-            }
+        }
+        routes::interfaces(share).for_each(|given| self.require(given));
+    }
+
+    /// Adds a check for an interface that must be up, unless it is watched already.
+    fn require(&mut self, given: &str) {
+        let interface = interface_name(given);
+        if self.covered.contains(&interface) || !self.interfaces.insert(interface.clone()) {
+            return;
+        }
+        if let Some(name) = self.name(given) {
+            let section = Section::new("[[check]]").with("name", name);
+            self.sections.push(section.with("interface", interface));
         }
     }
 
@@ -203,11 +208,12 @@ struct Pace {
 impl Pace {
     /// Something may be away for a time, and must be back for a time.
     fn of_delays(away: Duration, back: Duration) -> Self {
-        let longest = away.max(back).as_secs().saturating_add(1);
+        let longest = away.max(back).as_secs().saturating_add(2);
         let interval = Duration::from_secs(longest.div_ceil(MOST_LOOKS.into()));
         let looks = |delay: Duration| {
-            let looks = delay.as_millis().div_ceil(interval.as_millis());
-            u32::try_from(looks).unwrap_or(u32::MAX).max(1)
+            // The first look is at the moment of the change.
+            let looks = delay.as_millis().div_ceil(interval.as_millis()) + 1;
+            u32::try_from(looks).unwrap_or(u32::MAX)
         };
         Self { interval, timeout: interval, rise: looks(back), fall: looks(away) }
     }
@@ -343,12 +349,24 @@ fn tell_file(tracker: &Tracker, weight: Weight, findings: &mut Findings) {
         )),
         Weight::Points(points) | Weight::Reversed(points) => Some(format!(
             "keepalived adds the number in {path} times {points} to the priority. boss only looks \
-             whether the number is 0, and any other one counts like 1."
+             whether the number is 0, and any other one counts like 1. So a negative number has \
+             the opposite effect now."
         )),
     };
     if let Some(text) = text {
         findings.add(Kind::New, text, places());
     }
+    let text = if matches!(weighted(Look::File(path.clone()), weight).0, Look::File(_)) {
+        format!(
+            "keepalived ignores {path} if it is empty or has no number. Now anything but a single \
+             0 in it counts as a failure."
+        )
+    } else {
+        format!(
+            "While {path} has the number 0, its check counts as failed, and the status is DEGRADED."
+        )
+    };
+    findings.add(Kind::New, text, places());
     if let Some(number) = begins_with.filter(|number| *number != 0) {
         let text = format!(
             "keepalived wrote {number} into {path} at its start. If that is needed, let \

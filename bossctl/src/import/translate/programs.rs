@@ -87,7 +87,8 @@ pub(super) fn read(
         }
         return argv;
     };
-    for remark in check_script::look(&file, timeout) {
+    let first_line = check_script::first_line(&file).filter(|_| path == argv[0]);
+    for remark in first_line.into_iter().chain(check_script::look(&file, timeout)) {
         let line = remark.line.map(|line| Place { file: Arc::from(file.path.as_path()), line });
         let text = format!("Look at {path}. {}", remark.text);
         findings.add(Kind::New, text, line.into_iter().chain([command.at.clone()]));

@@ -1,4 +1,5 @@
-//! Routes and rules that move with the job: a hook sets and removes them.
+//! Routes and rules that move with the job: a hook sets and removes them. As with keepalived, a route
+//! stands before one that the server has itself, and does not replace it.
 
 use std::net::Ipv6Addr;
 
@@ -20,28 +21,43 @@ pub(super) fn hook(job: &Job<'_>, findings: &mut Findings) -> Option<String> {
     let text = hook::of_first(NAME, job, all, &places, findings)?;
     let told = format!(
         "boss does not set routes and rules by itself. The hook {NAME} does it: `promote` sets \
-         them when the addresses are there, and `demote` removes them."
+         them when the addresses are there, and `demote` removes them. boss does not notice if \
+         one is removed meanwhile, as by `ip link set down`."
     );
     findings.add(Kind::New, told, places);
     Some(text)
 }
 
+/// Returns the interfaces of the routes that keepalived tracks.
+pub(super) fn interfaces<'s>(share: &'s Share<'_>) -> impl Iterator<Item = &'s str> {
+    let routes = share.instances.iter().flat_map(|it| &it.routes);
+    // A route with several ways works without one of them.
+    let is_tracked = |route: &&Statement| {
+        !route.words.iter().any(|word| ["no_track", "nexthop"].contains(&word.as_str()))
+    };
+    routes.filter(is_tracked).filter_map(|route| {
+        let named = route.words.windows(2).find(|words| ["dev", "oif"].contains(&&*words[0]))?;
+        Some(named[1].as_str())
+    })
+}
+
 fn of_share(share: &Share<'_>) -> Option<String> {
     let routes: Vec<_> =
-        share.instances.iter().flat_map(|it| &it.routes).map(RouteOrRule::of).collect();
+        share.instances.iter().flat_map(|it| &it.routes).map(RouteOrRule::route).collect();
     let rules: Vec<_> =
         share.instances.iter().flat_map(|it| &it.rules).map(RouteOrRule::of).collect();
     if routes.is_empty() && rules.is_empty() {
         return None;
     }
-    let set = |entry: &RouteOrRule| format!("{} route replace {}", entry.ip(), entry.words);
+    let set = |entry: &RouteOrRule| format!("ensure {} route prepend {}", entry.ip(), entry.words);
     let set_routes = routes.iter().map(set);
     // `ip rule` has no `replace`, and would add the same rule again.
     let set_rules = rules.iter().map(|entry| {
         let (ip, words) = (entry.ip(), &entry.words);
         format!("{{ {ip} rule del {words} 2>/dev/null; {ip} rule add {words}; }}")
     });
-    let set = hook::all_must_succeed(set_routes.chain(set_rules).collect());
+    let ensure = ENSURE.iter().filter(|_| !routes.is_empty()).map(|&line| line.to_owned());
+    let set = ensure.chain(hook::all_must_succeed(set_routes.chain(set_rules).collect())).collect();
     let unset = |kind: &'static str| {
         move |entry: &RouteOrRule| format!("{} {kind} del {} 2>/dev/null", entry.ip(), entry.words)
     };
@@ -58,6 +74,17 @@ fn of_share(share: &Share<'_>) -> Option<String> {
     Some(hook::text(&comment, &[("promote | reassert", set), ("demote", unset)]))
 }
 
+/// A function of the shell. It runs a command of ip(8), and accepts that the route is there already.
+const ENSURE: [&str; 5] = [
+    "ensure() {",
+    r#"    said=$(LC_ALL=C "$@" 2>&1) && return"#,
+    r#"    case $said in *"File exists"*) return 0 ;; esac"#,
+    r#"    echo "$said" >&2 && return 1"#,
+    "}",
+];
+/// The number with which keepalived marks its routes. A demote removes no route without it.
+const PROTOCOL: &str = "18";
+
 /// A route or a rule for ip(8).
 struct RouteOrRule {
     words: String,
@@ -67,6 +94,15 @@ struct RouteOrRule {
 }
 
 impl RouteOrRule {
+    fn route(statement: &Statement) -> Self {
+        let mut route = Self::of(statement);
+        if !statement.words.iter().any(|word| ["proto", "protocol"].contains(&word.as_str())) {
+            // After `nexthop`, it would be refused.
+            route.words = format!("proto {PROTOCOL} {}", route.words);
+        }
+        route
+    }
+
     fn of(statement: &Statement) -> Self {
         let mut words = Vec::new();
         let mut dropped = Vec::new();

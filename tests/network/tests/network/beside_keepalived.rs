@@ -95,18 +95,22 @@ fn routes_come_and_go_with_the_hook_that_the_import_has_written() {
     let site = Site::prepare(&plan(3), Options::default());
     let written = import(site.dir(), &ROUTER.replace("enp1s0", "eth0"));
     let hooks = fs::read_dir(written.join("hooks.d")).expect("there are hooks").flatten();
-    let is_about_routes = |path: &PathBuf| {
-        fs::read_to_string(path).is_ok_and(|text| text.contains("ip route replace"))
-    };
+    let is_about_routes =
+        |path: &PathBuf| fs::read_to_string(path).is_ok_and(|text| text.contains("ip route"));
     let hook = hooks.map(|hook| hook.path()).find(is_about_routes).expect("a hook for the routes");
     let host = site.lan().host(0);
     host.ip("address add 192.0.2.2/28 dev eth0\n").expect("an address beside the virtual ones");
+    // One of them differs from the route of the boss in nothing but its origin.
+    let own = ["default via 192.0.2.1 dev eth0", "198.51.100.128/25 via 192.0.2.13 dev eth0"];
+    for route in own {
+        host.ip(&format!("route prepend {route}\n")).expect("a route of the server itself");
+    }
     let call = |event: &str| {
         let line = ["netns", "exec", host.name(), &hook.display().to_string(), event];
         run("ip", &line).unwrap_or_else(|why| panic!("{event}: {why}"));
         run("ip", &["-n", host.name(), "route", "show"]).expect("routes")
     };
-    let routes = ["default via 192.0.2.14", "198.51.100.128/25 via 192.0.2.13"];
+    let routes = ["default via 192.0.2.14", "198.51.100.128/25 via 192.0.2.13 dev eth0 proto"];
     // A hook can be told to demote what was never promoted, and to promote twice.
     for (event, wanted) in [
         ("demote", false),
@@ -119,6 +123,9 @@ fn routes_come_and_go_with_the_hook_that_the_import_has_written() {
         for route in routes {
             assert_eq!(shown.contains(route), wanted, "{event}: {route}: {shown}");
         }
+        let is_there = |route: &&str| shown.lines().any(|line| line.trim() == *route);
+        assert!(own.iter().all(is_there), "{event}: {shown}");
+        assert_eq!(shown.starts_with(routes[0]), wanted, "{event}: the first one counts: {shown}");
     }
 }
 

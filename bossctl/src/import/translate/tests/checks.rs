@@ -50,7 +50,7 @@ fn each_kind_of_tracker_has_its_key() {
         (script("/usr/bin/pgrep asterisk", fault), "run = [\"/usr/bin/pgrep\", \"asterisk\"]"),
         (interface("eth2", fault), "interface = \"eth2\""),
         (file(fault), "file = \"/run/drain\""),
-        (process(fault), "process = \"haproxy\", interval = \"4s\", rise = 75"),
+        (process(fault), "process = \"haproxy\", interval = \"4s\", rise = 76, fall = 2"),
     ] {
         assert_eq!(sections(&with(vec![tracker])), [wanted]);
     }
@@ -108,8 +108,11 @@ fn the_number_of_a_file_counts_as_one() {
         (Weight::Reversed(-10), format!("{is_there}, weight = 10")),
     ] {
         let found = with(vec![file(weight)]);
-        assert_eq!(sections(&found), [wanted], "{weight:?}");
+        assert_eq!(sections(&found), [wanted.as_str()], "{weight:?}");
         assert!(found.tells(Kind::New, "any other one counts like 1"));
+        let is_file = wanted.starts_with("file");
+        assert_eq!(found.tells(Kind::New, "anything but a single 0"), is_file);
+        assert_eq!(found.tells(Kind::New, "the status is DEGRADED"), !is_file);
         assert!(found.tells(Kind::Note, "`bossctl drain`"));
     }
     let usual = with(vec![file(Weight::Points(1))]);

@@ -150,20 +150,40 @@ fn routes_and_rules_are_a_hook() {
         # of keepalived.conf.\n\
         case \"$1\" in\n\
         promote | reassert)\n\
-        \x20   ip route replace 0.0.0.0/0 via 192.0.2.14 dev eth0 &&\n\
-        \x20   ip -6 route replace 2001:db8:1::/48 via 2001:db8::1 &&\n\
+        \x20   ensure() {\n\
+        \x20       said=$(LC_ALL=C \"$@\" 2>&1) && return\n\
+        \x20       case $said in *\"File exists\"*) return 0 ;; esac\n\
+        \x20       echo \"$said\" >&2 && return 1\n\
+        \x20   }\n\
+        \x20   ensure ip route prepend proto 18 0.0.0.0/0 via 192.0.2.14 dev eth0 &&\n\
+        \x20   ensure ip -6 route prepend proto 18 2001:db8:1::/48 via 2001:db8::1 &&\n\
         \x20   { ip rule del from 192.0.2.0/24 table 100 2>/dev/null; \
                   ip rule add from 192.0.2.0/24 table 100; }\n\
         \x20   ;;\n\
         demote)\n\
         \x20   ip rule del from 192.0.2.0/24 table 100 2>/dev/null\n\
-        \x20   ip route del 0.0.0.0/0 via 192.0.2.14 dev eth0 2>/dev/null\n\
-        \x20   ip -6 route del 2001:db8:1::/48 via 2001:db8::1 2>/dev/null\n\
+        \x20   ip route del proto 18 0.0.0.0/0 via 192.0.2.14 dev eth0 2>/dev/null\n\
+        \x20   ip -6 route del proto 18 2001:db8:1::/48 via 2001:db8::1 2>/dev/null\n\
         \x20   exit 0\n\
         \x20   ;;\n\
         esac\n";
     assert_eq!(hook(&found), ("60-routes", wanted));
     assert!(found.tells(Kind::New, "The hook 60-routes does it"));
+}
+
+#[test]
+fn the_interface_of_a_tracked_route_gets_a_check() {
+    let mut one = instance("VI_1", 51, 100, &["192.0.2.10"]);
+    let routes = [
+        "10.1.0.0/16 dev eth0",
+        "10.2.0.0/16 dev eth2",
+        "10.3.0.0/16 via 10.2.0.1 dev eth2",
+        "10.4.0.0/16 dev eth4 no_track",
+    ];
+    one.routes = routes.map(statement).to_vec();
+    let config = import([server(vec![one])]).config().to_owned();
+    assert_eq!(config.matches("[[check]]").count(), 1, "{config}");
+    assert!(config.contains("name = \"eth2\"\ninterface = \"eth2\""), "{config}");
 }
 
 #[test]

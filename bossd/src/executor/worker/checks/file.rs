@@ -151,6 +151,7 @@ fn judge(path: &Path) -> Look {
     match lines.filter(|line| !line.is_empty()).collect::<Vec<_>>().as_slice() {
         [] => Err(format!("{} exists", path.display())),
         [line] if line == "0" => Ok(None),
+        [line, next, ..] if line == "0" => Err(format!("0, followed by {next}")),
         [line, ..] => Err(line.clone()),
     }
 }
@@ -186,7 +187,7 @@ mod tests {
             ("0\n", Ok(None)),
             (" 0", Ok(None)),
             ("1\n", Err("1".to_owned())),
-            ("0\nno\n", Err("0".to_owned())),
+            ("0\nno\n", Err("0, followed by no".to_owned())),
             ("\nnew kernel\n", Err("new kernel".to_owned())),
             ("", Err(format!("{} exists", path.display()))),
         ] {
