@@ -97,7 +97,8 @@ pub fn report(config: &Config, elsewhere: bool) -> Result<String, String> {
         }
         None => "",
     };
-    Ok(format!("valid for {} more days{signs}", facts.days_left(now)))
+    let until = if facts.outlasts_authority() { ", until its authority expires" } else { "" };
+    Ok(format!("valid for {} more days{until}{signs}", facts.days_left(now)))
 }
 
 /// Returns the owner of the key if bossd runs as root but the key belongs to another user.

@@ -95,6 +95,14 @@ pub enum TlsError {
         /// The end of its validity.
         on: String,
     },
+    /// The authority that issued the certificate has expired, so it can renew nothing.
+    #[error("{path}: the authority of this node expired on {on}; replace it by hand, without step 2 \
+             (bossctl(8), AUTHORITY), or check the clock of this server", path = path.display())]
+    AuthorityExpired {
+        path: PathBuf,
+        /// The end of its validity.
+        on: String,
+    },
 }
 
 impl TlsError {

@@ -57,7 +57,7 @@ impl TlsMaterial {
             // The authority that issued it may be in the file but expired.
             for ca in &parsed.ca {
                 if issued(&parsed.chain, ca, now).is_ok() {
-                    check_dates(&self.ca, ca, now)?;
+                    self.check_authority(ca, now)?;
                 }
             }
             return Err(self.chain_error(&parsed, in_time[0], now));
@@ -149,7 +149,7 @@ impl TlsMaterial {
         let mut found = Vec::new();
         let mut first = None;
         for ca in &parsed.ca {
-            match check_dates(&self.ca, ca, now) {
+            match self.check_authority(ca, now) {
                 Ok(()) => found.push(ca),
                 Err(error) => first = first.or(Some(error)),
             }
@@ -158,6 +158,13 @@ impl TlsMaterial {
             Some(error) if found.is_empty() => Err(error),
             _ => Ok(found),
         }
+    }
+
+    fn check_authority(&self, ca: &CertificateDer<'_>, now: UnixTime) -> Result<(), TlsError> {
+        check_dates(&self.ca, ca, now).map_err(|error| match error {
+            TlsError::Expired { path, on } => TlsError::AuthorityExpired { path, on },
+            other => other,
+        })
     }
 
     fn chain_error(
@@ -232,9 +239,19 @@ pub struct CertFacts {
 }
 
 impl CertFacts {
-    /// Whole days until it expires, negative afterwards.
+    /// When it or its authority expires, whichever is first. The node cannot start afterwards.
+    pub fn usable_until(&self) -> i64 {
+        self.not_after.min(self.authority_not_after)
+    }
+
+    /// Whole days until then, negative afterwards.
     pub fn days_left(&self, now: UnixTime) -> i64 {
-        days(self.not_after, seconds(now))
+        days(self.usable_until(), seconds(now))
+    }
+
+    /// Whether its authority expires first, so that a renewal does not help.
+    pub fn outlasts_authority(&self) -> bool {
+        self.authority_not_after < self.not_after
     }
 }
 

@@ -177,7 +177,7 @@ pub struct HeldOff {
 /// all details for the node that answers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MemberCertificate {
-    /// End of validity, in seconds since 1970.
+    /// End of its validity, or of its authority's if that is earlier, in seconds since 1970.
     pub not_after_s: i64,
     /// Whole days until then, negative afterwards.
     pub days_left: i64,

@@ -35,8 +35,10 @@ fn this_server(out: &mut Text, view: &View<'_>) {
     let help = "The rest of the lease with which this server leads; 0 if it does not lead.";
     let left_ms = status.this.lease_left_ms.unwrap_or_default();
     out.one(Gauge, "boss_lease_left_seconds", help, left_ms as f64 / 1e3);
-    let help = "When the certificate of this server expires, in seconds since 1970.";
-    let end = status.certificate.as_ref().map(|certificate| certificate.not_after_s as f64);
+    let help =
+        "When the certificate of this server or its authority expires, in seconds since 1970.";
+    let end =
+        status.certificate.as_ref().map(|it| it.not_after_s.min(it.authority_not_after_s) as f64);
     out.one(Gauge, "boss_certificate_expiry_timestamp_seconds", help, end);
     let help = "How late the thread of the election was at most, since bossd has started.";
     let gaps = [("0.999", status.p999_loop_gap_us), ("1.0", status.max_loop_gap_us)];

@@ -11,8 +11,9 @@ impl Driver {
     /// Sends the report to one peer, or to all.
     pub(crate) fn send_certificate(&self, to: Option<&str>) {
         let Some(facts) = self.background.certificate() else { return };
-        let details = self.authorities.report(facts, self.background.renews());
-        let report = Certificate { not_after_s: facts.not_after, details: Some(details) };
+        let renews = self.background.renews() && !facts.outlasts_authority();
+        let details = self.authorities.report(facts, renews);
+        let report = Certificate { not_after_s: facts.usable_until(), details: Some(details) };
         let frame = Frame::new(kind::CERTIFICATE, report.to_body());
         if let Some(peer) = to {
             drop(self.peers.send(peer, &frame));

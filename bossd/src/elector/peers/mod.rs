@@ -151,6 +151,8 @@ pub struct LinkStatus {
     pub was_connected: bool,
     /// Why the peer is not connected.
     pub last_error: Option<String>,
+    /// Why it or this node refuses the other one. It is running then, although it is not connected.
+    pub refusal: Option<String>,
     /// The incarnation of the connected peer.
     pub incarnation: Option<u128>,
     /// The invalid message for which the peer was cut off recently.

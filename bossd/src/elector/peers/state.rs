@@ -361,6 +361,7 @@ impl PeerState {
     }
 
     pub(super) fn status(&self) -> LinkStatus {
+        let refusal = self.refused_when_dialled();
         let state = self.lock();
         let in_use = state.in_use.as_ref();
         let cut_off = state.cut_off.as_ref().filter(|cut_off| !cut_off.is_forgotten(now()));
@@ -374,6 +375,7 @@ impl PeerState {
             since: state.since,
             was_connected: state.was_connected,
             last_error: state.last_error.clone(),
+            refusal: refusal.filter(|_| in_use.is_none()),
             incarnation: in_use.map(|in_use| in_use.incarnation),
             cut_off: cut_off.map(|cut_off| cut_off.what.clone()),
             dropped: state.dropped,

@@ -161,7 +161,13 @@ mod tests {
     }
 
     fn lasting(days_left: i64) -> Certificate {
-        Certificate { days_left, authority_days_left: 3_000, ..Certificate::default() }
+        let (authority_days_left, authority_not_after_s) = (3_000, 3_000 * 86_400);
+        Certificate {
+            days_left,
+            authority_days_left,
+            authority_not_after_s,
+            ..Certificate::default()
+        }
     }
 
     fn after(seconds: u64) -> Moment {

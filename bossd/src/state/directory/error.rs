@@ -88,9 +88,9 @@ pub enum StateDirError {
     /// It belongs to another cluster or another node.
     #[error(
         "{path}: belongs to {found}, but this node is {wanted}. Use another state directory \
-         ([node] state-directory), or restore the right certificates and node name. If this server \
-         has a new name on purpose, or has missed a replacement of the authority, move the directory \
-         away"
+         ([node] state-directory), or restore the right certificates and node name. If the \
+         authority was replaced, put the old and the new one into ca.crt. If the old one is lost, or \
+         this server has a new name on purpose, move the directory away"
     )]
     Foreign {
         path: PathBuf,

@@ -13,7 +13,11 @@ fn check(material: &TlsMaterial) -> Result<CertFacts, TlsError> {
 fn sound_files_are_accepted_and_their_facts_given() {
     let material = Authority::new().issue_between("web", "alpha", -HOUR, 49 * HOUR);
     let facts = check(&material).expect("sound files");
-    assert_eq!((facts.identity.node(), facts.days_left(UnixTime::now())), ("alpha", 2));
+    assert_eq!(
+        (facts.identity.node(), days(facts.not_after, seconds(UnixTime::now()))),
+        ("alpha", 2)
+    );
+    assert!(facts.outlasts_authority() && facts.days_left(UnixTime::now()) <= 1);
     assert_eq!(facts.fingerprint.len(), 32 * 3 - 1);
 }
 
@@ -62,7 +66,7 @@ fn an_expired_authority_is_found_though_webpki_does_not_look() {
     let in_two_days = Duration::from_secs(UnixTime::now().as_secs() + 48 * 3_600);
     let later = UnixTime::since_unix_epoch(in_two_days);
     let error = material.check("web", "alpha", later).expect_err("the authority is over");
-    assert!(error.to_string().starts_with("ca.crt: expired"), "{error}");
+    assert!(matches!(error, TlsError::AuthorityExpired { .. }), "{error}");
 }
 
 #[test]

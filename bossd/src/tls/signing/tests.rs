@@ -26,7 +26,7 @@ fn a_member_gets_a_certificate_for_its_new_key_and_its_own_name() {
         let files = beta.renewed(&key, &new, ("web", "beta")).expect("it can be used");
         assert!(files.key != beta.key && files.ca == beta.ca);
         let facts = files.facts(UnixTime::now()).expect("a certificate");
-        assert!(facts.days_left(UnixTime::now()) >= 729, "{facts:?}");
+        assert!(facts.not_after - facts.not_before >= 729 * 86_400, "{facts:?}");
     }
 }
 

@@ -9,10 +9,11 @@ use std::path::{Path, PathBuf};
 use bossctl::ca;
 use control::model::{Certificate, Level, Member, Status};
 use control::reload::Effect;
-use harness::certificate::issue_between;
+use harness::certificate::{authority_until, issue_between};
 use harness::{Bed, bossd, until};
 
 use crate::reloading::{effects, reload};
+use crate::steps::whole;
 use crate::three;
 
 const DAY: i64 = 86_400;
@@ -248,4 +249,48 @@ fn a_certificate_that_ends_soon_or_cannot_be_read_is_told_before_it_matters() {
     });
     bed.agree_on(&boss);
     bed.judge(Some(&boss));
+}
+
+#[test]
+fn all_members_warn_of_one_whose_authority_ends_soon() {
+    let mut bed = Bed::start(&three());
+    whole(&mut bed);
+    let ending = authority_until(&bed.dir().join("ca"), 4 * DAY + 3_600);
+    fs::write(tls(&bed, 2, "ca.crt"), ending).expect("ours");
+    assert!(reload(&bed, 2).taken);
+    let of_gamma = "the certificate of gamma expires in 4 days";
+    for (asked, text) in
+        [of_gamma, of_gamma, "the authority of test expires in 4"].iter().enumerate()
+    {
+        bed.until(text, |seen| {
+            let posture = &seen[asked].status()?.posture;
+            let is_told = posture.reasons.iter().any(|it| it.starts_with(text));
+            (is_told && posture.level == Level::Degraded).then_some(())
+        });
+    }
+    let report = bed.check(2).expect("valid");
+    assert!(report.contains("valid for 4 more days, until its authority expires"), "{report}");
+}
+
+#[test]
+fn a_cluster_whose_authority_has_expired_keeps_its_state_with_a_new_one() {
+    let mut bed = Bed::start(&three());
+    let boss = whole(&mut bed);
+    let cluster_id = bed.status_of(0).cluster_id;
+    let (expired, new) = (authority_until(&bed.dir().join("ca"), -DAY), bed.dir().join("new-ca"));
+    ca::init(&new, "test", &mut io::sink()).expect("made");
+    let both = expired + &fs::read_to_string(new.join("ca.crt")).expect("made");
+    for index in 0..3 {
+        bed.host_dies(index);
+    }
+    for index in 0..3 {
+        fs::write(tls(&bed, index, "ca.crt"), &both).expect("ours");
+        let refusal = bed.check(index).expect_err("that is step 2").to_string();
+        assert!(refusal.contains("replace it by hand, without step 2"), "{refusal}");
+        renew(&bed, index, &new, ca::RenewKey::Keep);
+    }
+    bed.start_all().expect("started");
+    let next = bed.boss_after(&boss);
+    assert_eq!(bed.status_of(next.index).cluster_id, cluster_id);
+    bed.judge(Some(&next));
 }

@@ -99,6 +99,13 @@ fn a_shadow_among_nodes_that_act_is_refused_and_has_no_say() {
         let status = seen[GAMMA].status()?;
         (status.shadow && status.boss.is_none() && status.quorum.connected == 1).then_some(())
     });
+    for (asked, text) in [(boss.index, "gamma runs, but is not"), (GAMMA, "beta runs, but is not")]
+    {
+        bed.until(&format!("{text:?} in the status"), |seen| {
+            let is_it = |it: &String| it.contains(text) && it.contains("gamma is a shadow");
+            seen[asked].status()?.posture.reasons.iter().any(is_it).then_some(())
+        });
+    }
     let member = bed.status_of(boss.index);
     assert!(!member.shadow && !member.member("gamma").expect("a member").connected);
     bed.judge(Some(&boss));

@@ -66,7 +66,8 @@ impl Certificates {
         absent: Option<Span>,
     ) -> Option<MemberCertificate> {
         let (not_after_s, renews) = if member == me {
-            (self.own.as_ref()?.not_after, self.renews)
+            let own = self.own.as_ref()?;
+            (own.usable_until(), self.renews && !own.outlasts_authority())
         } else {
             *self.others.get(member)?
         };

@@ -147,6 +147,7 @@ mod tests {
             since: Moment::default(),
             was_connected: true,
             last_error: None,
+            refusal: None,
             incarnation: None,
             cut_off: None,
             dropped: 0,

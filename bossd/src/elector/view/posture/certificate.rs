@@ -42,19 +42,27 @@ pub fn ends(status: &Status) -> Vec<CertificateEnd> {
         Some(CertificateEnd { member: Some(node.to_owned()), text })
     };
     let certificate = status.certificate.as_ref();
-    let own = certificate.and_then(|certificate| end(&status.node, certificate.days_left));
+    // A renewal does not help a certificate that outlasts its authority.
+    let own = certificate.filter(|it| it.days_left <= it.authority_days_left);
+    let own = own.and_then(|certificate| end(&status.node, certificate.days_left));
     let authority = certificate.and_then(|certificate| {
         let when = when(certificate.authority_days_left)?;
-        let text = format!(
-            "the authority of {} {when}: run `bossctl ca replace` on the member that has it, or \
-             replace it by hand (bossctl(8), AUTHORITY)",
-            status.cluster
-        );
+        let remedy = if certificate.authority_days_left < 0 {
+            "replace it by hand, without step 2"
+        } else {
+            "run `bossctl ca replace` on the member that has it, or replace it by hand"
+        };
+        let text =
+            format!("the authority of {} {when}: {remedy} (bossctl(8), AUTHORITY)", status.cluster);
         Some(CertificateEnd { member: None, text })
     });
-    // Each node reports the authority itself.
+    // A member reports the end of its authority if that comes first. This node's is named once.
+    let of_authority = certificate.map(|certificate| certificate.authority_not_after_s);
     let others = status.members.iter().filter(|member| member.name != status.node);
-    let others = others.filter_map(|member| end(&member.name, member.certificate?.days_left));
+    let others = others.filter_map(|member| {
+        let certificate = member.certificate.filter(|it| Some(it.not_after_s) != of_authority)?;
+        end(&member.name, certificate.days_left)
+    });
     own.into_iter().chain(authority).chain(others).collect()
 }
 
@@ -65,7 +73,7 @@ fn when(days_left: i64) -> Option<String> {
         2.. => Some(format!("expires in {days_left} days")),
         1 => Some("expires tomorrow".to_owned()),
         0 => Some("expires today".to_owned()),
-        -1 => Some("expired yesterday: a lost connection cannot be restored".to_owned()),
+        -1 => Some("has expired: a lost connection cannot be restored".to_owned()),
         _ => Some(format!(
             "has expired ({} days ago): a lost connection cannot be restored",
             -days_left
@@ -90,7 +98,13 @@ mod tests {
     }
 
     fn lasting(days_left: i64, authority_days_left: i64) -> Certificate {
-        Certificate { days_left, authority_days_left, ..Certificate::default() }
+        let authority_not_after_s = authority_days_left * 86_400;
+        Certificate {
+            days_left,
+            authority_days_left,
+            authority_not_after_s,
+            ..Certificate::default()
+        }
     }
 
     #[test]
@@ -103,6 +117,8 @@ mod tests {
         assert!(told(lasting(-2, 3_000))[0].contains("has expired (2 days ago)"));
         let both = told(lasting(5, 6));
         assert!(both[1].starts_with("the authority of web expires in 6 days"), "{both:?}");
+        let over = told(lasting(5, -1));
+        assert!(over.len() == 1 && over[0].contains("without step 2"), "{over:?}");
     }
 
     #[test]

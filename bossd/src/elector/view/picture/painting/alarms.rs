@@ -47,7 +47,13 @@ impl Background {
         let (me, members) = (&snapshot.me, &snapshot.state.members);
         let leader = snapshot.leader.as_ref().filter(|it| *it != me && members.has_vote(me));
         let voters = links.iter().filter(|link| members.has_vote(&NodeId::new(&link.peer)));
-        let gaps = voters.filter_map(|link| self.presences.gap(now, leader?, link));
+        let gaps = voters.filter_map(|link| {
+            // The alarm about an invalid message follows below.
+            let refusal = link.refusal.as_ref().filter(|_| link.cut_off.is_none());
+            let refusal =
+                refusal.map(|why| format!("{} runs, but is not connected; {why}", link.peer));
+            refusal.or_else(|| self.presences.gap(now, leader?, link))
+        });
         let told = told.chain(gaps.map(|text| (Degraded, text)));
         let named = |(level, text)| model::Alarm { level, text: format!("{me}: {text}") };
         let mut alarms: Vec<_> = told.map(named).collect();
