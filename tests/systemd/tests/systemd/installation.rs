@@ -71,6 +71,23 @@ fn an_unconfigured_bossd_says_what_to_do_and_a_purge_leaves_nothing() {
     assert_eq!(machine.property("bossd.service", "LoadState"), "not-found");
 }
 
+#[test]
+fn the_package_stays_while_the_job_may_be_active() {
+    let Some((tree, packages)) = possible() else { return };
+    let mut site = Site::configured_some(&tree, &packages, 1);
+    site.machine(0).done(
+        "printf '#!/bin/sh\\n[ $1 != demote ]\\n' >/etc/boss/hooks.d/60-fails
+         chmod 0755 /etc/boss/hooks.d/60-fails",
+    );
+    site.start(0);
+    site.boss();
+    let machine = site.machine(0);
+    let refused = machine.run("dpkg --purge boss 2>&1");
+    assert!(!refused.success, "{}", refused.text);
+    assert!(refused.text.contains("'bossd --clean-up --by-hand'"), "{}", refused.text);
+    machine.done("bossd --clean-up --by-hand && dpkg --purge boss");
+}
+
 /// Checks the installation with systemd and dpkg.
 fn is_in_order(machine: &Machine) {
     // The package has no checksums: dpkg creates them, and only then can it verify the files.
