@@ -22,6 +22,7 @@ use std::path::PathBuf;
 pub use archive::{Archive, is_hook};
 pub(crate) use install::EXAMPLE;
 pub use install::{Installed, install, install_all};
+pub use staged::witness_of;
 pub use trial::{is_no_member, refuse_wrong};
 
 /// The files of one cluster for a server.

@@ -5,7 +5,7 @@
 
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, Write};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt, lchown};
 use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
@@ -41,6 +41,9 @@ impl<'a> Staged<'a> {
         for (path, mode, content) in &files {
             write(&at.join(path), content, *mode)?;
         }
+        if witness_of(to).is_some() {
+            staged.keep_owner()?;
+        }
         sync(&at.join(TLS))?;
         Ok(staged)
     }
@@ -68,6 +71,16 @@ impl<'a> Staged<'a> {
             fs::copy(&path, self.at.join(below)).map_err(failed(&path))?;
         }
         Ok(())
+    }
+
+    /// Gives the certificates to the owner of those that they replace. A witness reads them without the
+    /// rights of root.
+    fn keep_owner(&self) -> Result<(), BundleError> {
+        let Ok(old) = self.to.join(TLS).metadata() else { return Ok(()) };
+        let give = |path: &Path| lchown(path, Some(old.uid()), Some(old.gid()));
+        let tls = self.at.join(TLS);
+        let files = fs::read_dir(&tls).and_then(|mut all| all.try_for_each(|it| give(&it?.path())));
+        files.and_then(|()| give(&tls)).map_err(failed(&tls))
     }
 
     /// Puts all files in place, and returns their paths.
@@ -118,6 +131,12 @@ impl Drop for Staged<'_> {
     }
 }
 
+/// Returns the name of the instance of `bossd-witness@.service` that has its files in this directory.
+pub fn witness_of(directory: &Path) -> Option<String> {
+    let directory = directory.canonicalize().ok()?;
+    Some(directory.strip_prefix(WITNESSES).ok()?.to_str()?.to_owned()).filter(|it| !it.is_empty())
+}
+
 /// Creates a directory with exactly this mode, whatever the umask is. It belongs to the current
 /// user, which is root on a server.
 fn make_directory(path: &Path, mode: u32) -> Result<(), BundleError> {
@@ -161,3 +180,4 @@ pub(super) fn failed(path: &Path) -> impl FnOnce(io::Error) -> BundleError {
 const STAGED: &str = ".bundle.new";
 /// The directory of the certificates and the key.
 const TLS: &str = "tls";
+const WITNESSES: &str = "/etc/boss/witness";

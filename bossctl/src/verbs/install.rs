@@ -2,7 +2,7 @@
 //! steps.
 
 use std::fmt::Write as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use control::identity::Identity;
 
@@ -127,6 +127,9 @@ fn next_steps(clusters: &[ClusterToInstall], server: &Server) -> String {
         };
         return clusters.iter().map(check).collect::<Vec<_>>().concat();
     };
+    if let Some(name) = bundle::witness_of(to) {
+        return start_witness(&name, *had_certificate, to);
+    }
     let earlier = to.strip_prefix("/etc/boss").ok().filter(|name| name.iter().count() == 1);
     match earlier {
         None => start(*had_certificate, to.join("cluster.toml").exists()),
@@ -143,6 +146,15 @@ fn start(had_certificate: bool, has_config: bool) -> String {
     let missing = if has_config { "" } else { missing };
     let next = reload_or_start(had_certificate, "bossctl reload --wait", "bossd");
     format!("  bossd --check\n{next}{missing}")
+}
+
+/// Returns the next steps for a machine that is the witness of many clusters.
+fn start_witness(name: &str, had_certificate: bool, to: &Path) -> String {
+    let unit = format!("bossd-witness@{name}");
+    let next = reload_or_start(had_certificate, &format!("systemctl reload {unit}"), &unit);
+    let missing = "Create its node.toml first: see \"Many clusters\" in boss-witness(7).\n";
+    let missing = if to.join("node.toml").exists() { "" } else { missing };
+    format!("  bossd --check {}\n{next}{missing}", to.join("cluster.toml").display())
 }
 
 /// A server that had a certificate before usually runs bossd, which uses the new one after a

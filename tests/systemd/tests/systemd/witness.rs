@@ -113,6 +113,14 @@ fn one_machine_is_the_third_vote_of_two_pairs_without_any_rights() {
         machine.done(&format!("systemctl reload {unit}"));
     }
 
+    // A running instance can read a renewed certificate.
+    let said = machine.done(
+        "cd /mnt/shared && bossctl ca renew --dir ca-web gamma &&
+         bossctl install-bundle --force --to /etc/boss/witness/web ca-web/gamma.bundle &&
+         systemctl reload bossd-witness@web",
+    );
+    assert!(said.contains("  systemctl reload bossd-witness@web\n"), "{said}");
+
     // The end of one instance costs the other cluster nothing, and it comes back.
     machine.done("systemctl kill --kill-who=main --signal=KILL bossd-witness@web");
     until("the witness of web was started again", || {
