@@ -174,10 +174,17 @@ fn parse<T: DeserializeOwned>(response: &Response) -> Result<T, Failure> {
                 .to_owned(),
         ));
     }
-    if ["user name is empty", "authentication failed"].iter().any(|known| message.contains(known)) {
+    if message.contains("authentication failed") {
         return Err(Failure::Refused(
-            "etcd refuses the credentials: [store] credentials needs a file with `user = ...` and \
-             `password = ...` of a user that etcd knows"
+            "etcd refuses the credentials: the user or the password in the file of [store] \
+             credentials is wrong"
+                .to_owned(),
+        ));
+    }
+    if message.contains("user name is empty") {
+        return Err(Failure::Refused(
+            "etcd asks for credentials: [store] credentials (or --credentials of a check) needs a \
+             file with `user = ...` and `password = ...` of a user that etcd knows"
                 .to_owned(),
         ));
     }

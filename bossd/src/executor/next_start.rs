@@ -12,7 +12,7 @@ use tracing::{error, info};
 use super::address_watch::ip_of;
 use super::periodic_check::PeriodicCheck;
 use super::runner::choice::{self, Circumstances};
-use super::tls_files;
+use super::{store_files, tls_files};
 use crate::config::{self, Config, ConfigError, Place};
 use crate::hooks::report::report;
 use crate::state::own_address::with_own_address;
@@ -92,16 +92,22 @@ impl NextStart {
 
 /// Returns the first problem of the files, with its place and the command that shows all.
 fn trouble(file: &Path, in_use: &Config) -> Option<String> {
-    let problem = check(file, in_use).err()?;
+    let problem = match check(file, in_use) {
+        Err(why) => format!("a restart of bossd would fail: {why}"),
+        Ok(found) => {
+            let why = store_files::check_again(&found).err()?;
+            format!("with its present files, this server cannot use the store: {why}")
+        }
+    };
     let check = match file.to_str() {
         Some(DEFAULT_FILE) => "bossd --check".to_owned(),
         _ => format!("bossd --check {}", absolute(file).display()),
     };
-    Some(format!("a restart of bossd would fail: {problem}. Correct it, and run `{check}`"))
+    Some(format!("{problem}. Correct it, and run `{check}`"))
 }
 
-/// Checks the files like a start.
-fn check(file: &Path, in_use: &Config) -> Result<(), String> {
+/// Checks the files like a start, and returns what they say.
+fn check(file: &Path, in_use: &Config) -> Result<Config, String> {
     let host_name = config::host_name().unwrap_or_default();
     let may_reboot = in_use.node.shadow || sys::may_reboot();
     let sources = config::read(file).map_err(|error| first_of(&error))?;
@@ -111,7 +117,8 @@ fn check(file: &Path, in_use: &Config) -> Result<(), String> {
     check_values(&found, in_use).map_err(|Wrong { section, key, why }| {
         let place = config::place_of(&sources, section, key);
         place.map_or_else(|| why.clone(), |(file, place)| at(&file, Some(&place), &why))
-    })
+    })?;
+    Ok(found)
 }
 
 /// A valid value with which bossd would not work on this server.
@@ -201,6 +208,7 @@ fn absolute(file: &Path) -> PathBuf {
 #[cfg(test)]
 mod tests {
     use std::fs;
+    use std::os::unix::fs::PermissionsExt;
 
     use super::*;
 
@@ -254,6 +262,34 @@ mod tests {
         assert_eq!(files.trouble(&in_use), None, "a restart would take it");
         fs::remove_file(files.cluster()).expect("ours");
         assert!(files.trouble(&in_use).is_some_and(|told| told.contains("there is no such file")));
+    }
+
+    #[test]
+    fn credentials_and_a_program_that_have_become_unusable_are_named() {
+        let files = Files::new();
+        files.set_node("");
+        let (key, program) = (files.0.path().join("store.key"), files.0.path().join("tie"));
+        for (address, file, text, (good, bad)) in [
+            ("etcd:http://127.0.0.1:9/web".into(), &key, "user = a\npassword = b", (0o600, 0o644)),
+            (format!("run:{} web", program.display()), &program, "#!/bin/sh\n", (0o755, 0o644)),
+        ] {
+            let more = format!(
+                "[[member]]\nname = \"beta\"\naddress = \"127.0.0.1:26772\"\n\
+                 [[member]]\nname = \"tie\"\nkind = \"witness\"\naddress = \"{address}\"\n"
+            );
+            fs::write(files.cluster(), [CLUSTER, &more].concat()).expect("ours");
+            fs::write(file, text).expect("ours");
+            let sources = config::read(&files.cluster()).expect("readable");
+            let in_use = config::parse(&sources, "alpha").expect("valid");
+            let with_mode = |mode| {
+                fs::set_permissions(file, fs::Permissions::from_mode(mode)).expect("ours");
+                files.trouble(&in_use)
+            };
+            assert_eq!(with_mode(good), None);
+            let told = with_mode(bad).unwrap_or_default();
+            assert!(told.contains("cannot use the store") && told.contains("chmod"), "{told}");
+            fs::remove_file(file).expect("ours");
+        }
     }
 
     #[test]

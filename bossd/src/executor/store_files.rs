@@ -9,8 +9,9 @@ use std::path::Path;
 use store::{Client, Credentials, Kind, Place};
 
 use super::tls_files::read_file;
+use crate::account::Account;
 use crate::config::{self, Attach, Config, StoreConfig};
-use crate::hooks::startable;
+use crate::hooks::{access, startable};
 use crate::ipc::store::StoreFiles;
 use crate::tls::TlsError;
 
@@ -58,7 +59,34 @@ pub fn check(config: &Config) -> Result<(), String> {
     let files = for_elector(config)?;
     let address = config::store_of(config).filter(|_| config.node.attach != Attach::Follows);
     let Some(place) = address.and_then(|address| Place::parse(address).ok()) else { return Ok(()) };
-    check_client(&place, credentials(config, &files, &place)?, &files)
+    check_client(&place, credentials(config, &files, &place)?, &files)?;
+    let user = config.store.as_ref().and_then(|section| section.user.as_ref());
+    match (place.program().and_then(|argv| argv.first()), user) {
+        (Some(path), Some(user)) => check_user(Path::new(path), user),
+        _ => Ok(()),
+    }
+}
+
+/// The part of [`check`] that is cheap enough to repeat every few seconds: the credentials and the
+/// program.
+pub(super) fn check_again(config: &Config) -> Result<(), String> {
+    let address = config::store_of(config).filter(|_| config.may_be_boss());
+    let Some(place) = address.and_then(|address| Place::parse(address).ok()) else { return Ok(()) };
+    let file = config.store.as_ref().and_then(|section| section.credentials.as_deref());
+    let files = StoreFiles { credentials: file.map(read_secret).transpose()?, ca_pem: Vec::new() };
+    credentials(config, &files, &place)?;
+    place.program().and_then(|argv| argv.first()).map_or(Ok(()), |path| check_program(path))
+}
+
+/// Returns why this user could not run the program of a store.
+fn check_user(program: &Path, user: &Account) -> Result<(), String> {
+    let wrong =
+        |why: String| format!("the program of the store cannot run: {why}; see [store] user");
+    let ids = user.find().map_err(|why| wrong(why.to_string()))?;
+    if ids.uid.is_root() {
+        return Ok(());
+    }
+    access::check_program(program, user, ids).map_err(|why| wrong(why.to_string()))
 }
 
 /// Returns why no request could be made to this store. This connects to nothing.
@@ -240,6 +268,16 @@ mod tests {
         let why = check(&config("run:/nowhere/store web", "")).expect_err("it is missing");
         assert!(why.starts_with("/nowhere/store, the program of the store: "), "{why}");
         assert_eq!(check(&config("run:/bin/sh web", "")), Ok(()));
+        let as_user = |program: &str, user: &str| {
+            check(&config(&format!("run:{program} web"), &format!("[store]\nuser = \"{user}\"")))
+        };
+        assert_eq!(as_user("/bin/sh", "nobody"), Ok(()));
+        assert!(as_user("/bin/sh", "ghost").is_err_and(|why| why.contains("ghost")));
+        let private = directory.path().join("tie");
+        fs::write(&private, "#!/bin/sh\n").expect("ours");
+        fs::set_permissions(&private, fs::Permissions::from_mode(0o700)).expect("ours");
+        let why = as_user(&private.display().to_string(), "nobody").expect_err("it is closed");
+        assert!(why.contains("chmod") && why.contains("[store] user"), "{why}");
     }
 
     #[test]

@@ -10,7 +10,7 @@ use super::trust::Distrust;
 use crate::account::{Account, Ids};
 
 /// Checks a program that runs as this account.
-pub(super) fn check_program(path: &Path, account: &Account, ids: Ids) -> Result<(), Distrust> {
+pub(crate) fn check_program(path: &Path, account: &Account, ids: Ids) -> Result<(), Distrust> {
     if path.metadata().is_ok_and(|meta| !meta.is_file()) {
         return Err(Distrust::NotExecutable { path: path.to_owned() });
     }

@@ -4,7 +4,7 @@
 //! promoted, and [`plan`] decides what is called with which facts. Both processes use this, but only
 //! the executor calls hooks.
 
-mod access;
+pub(crate) mod access;
 mod behind;
 pub mod directory;
 pub mod keepalived;
