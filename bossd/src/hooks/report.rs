@@ -4,12 +4,13 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::io::ErrorKind;
+use std::path::Path;
 
 use super::directory::{DirectoryError, HookDirectory};
-use super::keepalived;
 use super::trust::Distrust;
+use super::{keepalived, startable};
 use crate::account::{Account, NoAccount};
-use crate::config::Config;
+use crate::config::{CheckKind, Config};
 
 #[derive(Debug)]
 pub struct HooksReport {
@@ -105,6 +106,9 @@ pub fn report(config: &Config) -> HooksReport {
         // Its readers, checks and tasks decide nothing.
         return report;
     }
+    for (name, why) in unstartable_checks(config) {
+        report.line(&format!("check {name}"), &format!("would always fail: {why}"));
+    }
     let readers = keepalived::useless_readers(&config.keepalived);
     let readers = readers.filter(|why| !is_about_this_shell(why)).map(|why| why.to_string());
     report.wrong.extend(readers.chain(without_user(config)));
@@ -114,6 +118,16 @@ pub fn report(config: &Config) -> HooksReport {
 /// Returns whether only a bossd that runs as root can do something. The daemon may be one.
 fn is_about_this_shell(why: &Distrust) -> bool {
     matches!(why, Distrust::NoAccount { why: NoAccount::OnlyRoot(_), .. })
+}
+
+/// Returns the checks whose program the kernel would not start, with the reason. That is no error, because
+/// the program may be installed later.
+fn unstartable_checks(config: &Config) -> impl Iterator<Item = (&String, String)> {
+    config.checks.iter().filter_map(|check| {
+        let CheckKind::Run(argv) = &check.kind else { return None };
+        let why = startable::check(Path::new(argv.first()?)).err()?;
+        Some((&check.name, why.to_string()))
+    })
 }
 
 /// Returns the checks and tasks whose user does not exist on this host.
@@ -132,7 +146,6 @@ mod tests {
     use std::fs;
 
     use std::os::unix::fs::PermissionsExt;
-    use std::path::Path;
 
     use super::*;
     use crate::config::{self, Source, Sources};
@@ -201,6 +214,24 @@ mod tests {
             HooksReport::elsewhere(&config_with(home.path(), &lines)).text.contains("is not set")
         };
         assert_eq!(["notify-fault", "notify-backup", "notify"].map(is_named), [true, false, false]);
+    }
+
+    #[test]
+    fn a_check_that_cannot_start_is_named_but_is_no_error() {
+        let home = tempfile::tempdir().expect("a directory");
+        fs::create_dir(home.path().join("hooks.d")).expect("ours");
+        let script = home.path().join("web");
+        let lines = format!("[[check]]\nname = \"web\"\nrun = [\"{}\"]\n", script.display());
+        for (text, is_named) in [("pidof nginx\n", true), ("#!/bin/sh\npidof nginx\n", false)] {
+            fs::write(&script, text).expect("ours");
+            let HooksReport { text, wrong } = report(&config_with(home.path(), &lines));
+            assert_eq!(
+                text.contains("check web              would always fail"),
+                is_named,
+                "{text}"
+            );
+            assert_eq!(wrong, Vec::<String>::new());
+        }
     }
 
     #[test]

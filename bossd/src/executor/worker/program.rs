@@ -21,7 +21,7 @@ use tokio::process::{Child, Command};
 
 use super::blocked::{forget_ended, hold, put_aside};
 use super::exchange::Exchange;
-use super::orphans::{KILL_WITHIN, end_orphans};
+use super::orphans::{KILL_WITHIN, kill_found};
 use super::{MARK, pause};
 use crate::account::{Account, Ids};
 use crate::clock;
@@ -64,6 +64,8 @@ pub(super) struct Run {
     pub(super) said: Vec<String>,
     /// Its processes that have survived SIGKILL.
     pub(super) left: Vec<i32>,
+    /// It has left a process running, which was killed.
+    pub(super) had_orphans: bool,
 }
 
 /// Follows a program while it runs.
@@ -135,9 +137,9 @@ async fn run_with(
         }
         Err(why) => (Err(why), None),
     };
-    let left = end_left(program, spared, group, survivor).await;
+    let (left, had_orphans) = end_left(program, spared, group, survivor).await;
     let said = said.into_inner().lines.into();
-    Run { outcome, took: begun.elapsed(clock::now()), said, left }
+    Run { outcome, took: begun.elapsed(clock::now()), said, left, had_orphans }
 }
 
 /// Starts the program on a thread, because its disk and the name service may not answer.
@@ -290,18 +292,24 @@ fn text(cut: Interruption) -> String {
     }
 }
 
-/// Kills what a program has left running, and returns what has survived that. `group` is its process
-/// group. `survivor` is its main process, if that is still there.
+/// Kills what a program has left running, and returns what has survived that, and whether there was
+/// anything. `group` is its process group. `survivor` is its main process, if that is still there.
 async fn end_left(
     program: &WorkerProgram,
     spared: &Spared,
     group: Option<u32>,
     survivor: Option<(u32, SparedGuard)>,
-) -> Vec<i32> {
+) -> (Vec<i32>, bool) {
     forget_ended();
     let (mark, value) = &program.mark;
     let mut environs = Environs::of(mark, value);
-    let marked = end_orphans(&mut environs, async || orphans(spared)).await;
+    let mut had_orphans = false;
+    let search = async || {
+        let found = environs.search(orphans(spared)).await;
+        had_orphans |= !found.having.is_empty();
+        found
+    };
+    let marked = kill_found(search).await;
     let spare = |pid: i32| hold(pid, spared.spare(pid.cast_unsigned()));
     let mut left: Vec<i32> = marked.into_iter().filter_map(spare).collect();
     left.extend(survivor.and_then(|(pid, guard)| hold(pid.cast_signed(), guard)));
@@ -314,7 +322,7 @@ async fn end_left(
             put_aside(pid, spared);
         }
     }
-    left
+    (left, had_orphans)
 }
 
 /// Returns whether the program is no task, and this process is in its process `group`.

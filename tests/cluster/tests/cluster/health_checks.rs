@@ -259,6 +259,7 @@ fn a_check_that_hangs_floods_forks_or_cannot_start_is_named_and_costs_nothing_el
     }
     all_see(&mut bed, &boss.name, CheckState::Ok, "done");
     all_forked_end(&bed, boss.index);
+    bed.logged(boss.index, "check forks has left a process running");
     renewals(&mut bed, &boss, 10);
     // Nor does the end of the process that runs the checks. Another one goes on.
     let before = worker(&bed, boss.index);

@@ -3,6 +3,7 @@
 
 use election::{Moment, Span};
 use tokio::sync::watch;
+use tracing::warn;
 
 use super::super::program::{self, Interruption, Run, WorkerProgram};
 use super::super::{Rest, pause};
@@ -37,6 +38,7 @@ pub(super) async fn repeat(
     // Processes of the last run that the kernel holds. More of them would not help.
     let mut held: Vec<Watched> = Vec::new();
     let rest = Rest::new();
+    let mut has_warned = false;
     loop {
         let begun = clock::now();
         held = still_there(held).await;
@@ -48,6 +50,14 @@ pub(super) async fn repeat(
                 }
             };
             let run = program::run(program, spared, cut).await;
+            // A check that succeeds after it has started its service would hide that the service is dead.
+            if run.had_orphans && run.outcome.is_ok() && !std::mem::replace(&mut has_warned, true) {
+                warn!(
+                    "check {} has left a process running, which was killed: a check can start a \
+                     service only with systemctl",
+                    check.name
+                );
+            }
             held = run.left.iter().filter_map(|pid| Watched::of(*pid)).collect();
             look_of(run)
         } else {
@@ -76,7 +86,7 @@ async fn still_there(processes: Vec<Watched>) -> Vec<Watched> {
 }
 
 fn look_of(run: Run) -> Look {
-    let Run { outcome, mut said, left, took: _ } = run;
+    let Run { outcome, mut said, left, .. } = run;
     if !left.is_empty() {
         return Err(does_not_end(left.into_iter()));
     }
@@ -122,6 +132,7 @@ mod tests {
             took: Span::ZERO,
             said: vec!["a".to_owned(), "refused".to_owned()],
             left: left.to_vec(),
+            had_orphans: false,
         };
         assert_eq!(look_of(run(Ok(()), &[])), Ok(Some("refused".to_owned())));
         let failed = look_of(run(Err("ended with exit status: 7"), &[]));
