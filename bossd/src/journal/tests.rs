@@ -273,6 +273,12 @@ const WITHOUT_KIND: &[(&str, &str, &str)] = &[
         "the next demote handles the remembered units again, which is harmless",
     ),
     (
+        "executor/worker/checks/run.rs",
+        "check {} has left a process running, which was killed: a check can start a service only \
+         with systemctl",
+        "about a script of the operator, once; the result of the check counts",
+    ),
+    (
         "logging.rs",
         "cannot change the log level: {error}",
         "about the log, and it cannot happen while the process lives",
