@@ -116,6 +116,8 @@ pub enum ToElector {
     /// The executor has read the permit of this epoch. No effect begins before the elector can read
     /// this message.
     Promoting { epoch: u64 },
+    /// No effect of this epoch is active any more. The report follows when that is recorded.
+    EffectsEnded { epoch: u64 },
 }
 
 /// The time between two [`ToElector::Alive`]. They wait for the next turn, which comes within a second.

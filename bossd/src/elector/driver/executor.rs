@@ -14,6 +14,9 @@ impl Driver {
         match message {
             ToElector::Alive => return self.executor_watch.heard(clock::now()),
             ToElector::Promoting { epoch } => return self.executor_watch.has_read(Epoch(epoch)),
+            ToElector::EffectsEnded { epoch } => {
+                return self.executor_watch.has_ended(Epoch(epoch));
+            }
             ToElector::Report(report) => {
                 self.node.handle_hook_outcome(clock::now(), report.into());
                 // The executor now waits for a sign of life.

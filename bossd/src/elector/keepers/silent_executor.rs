@@ -1,7 +1,7 @@
 //! Notices an executor that stands still without a permit (PROTOCOL.md 4, "The executor freezes"). No timer
 //! of the kernel ends it, and there may be no service manager. This node then only votes. If it was elected
-//! already, the elector ends, because the cluster would wait for its promote for ever. It keeps the lease for
-//! an executor that has read its permit, whose effects may be active.
+//! already, the elector ends, because the cluster would wait for its promote or its demote for ever. It
+//! keeps the lease while effects of the executor may be active.
 
 use election::{Command, Epoch, Moment, Permit, Phase, Span};
 use tracing::{error, info};
@@ -21,8 +21,15 @@ pub(crate) struct ExecutorWatch {
     /// `None` until this elector serves.
     heard: Option<Moment>,
     looked: Moment,
-    /// The last permit as it was sent, until the executor has read it.
-    unread: Option<Permit>,
+    /// The last permit as it was sent, and what has become of it.
+    permit: Option<(Permit, Effects)>,
+}
+
+#[derive(Debug, Clone, Copy)]
+enum Effects {
+    NotBegun,
+    Possible,
+    Ended,
 }
 
 impl ExecutorWatch {
@@ -31,17 +38,31 @@ impl ExecutorWatch {
     }
 
     pub(crate) fn sent(&mut self, permit: Permit) {
-        self.unread = Some(permit);
+        self.permit = Some((permit, Effects::NotBegun));
     }
 
     pub(crate) fn has_read(&mut self, epoch: Epoch) {
-        self.unread.take_if(|permit| permit.epoch == epoch);
+        self.set(epoch, Effects::Possible);
     }
 
-    /// Returns whether the last permit has had no effect and can have none. The executor would read it
-    /// before its extensions, and refuse it as over (X1).
-    fn has_missed_permit(&self, now: Moment) -> bool {
-        self.unread.is_some_and(|permit| permit.until.plus(permit.fence).over_when_both(now))
+    pub(crate) fn has_ended(&mut self, epoch: Epoch) {
+        self.set(epoch, Effects::Ended);
+    }
+
+    fn set(&mut self, epoch: Epoch, news: Effects) {
+        if let Some((_, effects)) = self.permit.as_mut().filter(|(it, _)| it.epoch == epoch) {
+            *effects = news;
+        }
+    }
+
+    /// Returns whether the last permit has no effect, and can have none any more.
+    fn is_harmless(&self, now: Moment) -> bool {
+        self.permit.is_some_and(|(permit, effects)| match effects {
+            // The executor would read it before its extensions, and refuse it as over (X1).
+            Effects::NotBegun => permit.until.plus(permit.fence).over_when_both(now),
+            Effects::Possible => false,
+            Effects::Ended => true,
+        })
     }
 
     /// Returns for how long this process has run without hearing it.
@@ -71,12 +92,12 @@ impl Driver {
             let _ = self.node.handle_command(now, 0, Command::SetReady(ready.is_ok()));
             self.pictured = None;
         }
-        let is_over = is_silent && self.executor_watch.has_missed_permit(now);
+        let is_over = is_silent && self.executor_watch.is_harmless(now);
         if is_over && matches!(self.node.phase(), Phase::Promoting | Phase::Demoting) {
             error!(
                 message_id = journal::EXECUTOR_HANGS,
-                "the executor has not read its permit: ending, so that another node can take over \
-                 (exit 70)"
+                "the executor stands still, and nothing of it is active: ending, so that another \
+                 node can take over (exit 70)"
             );
             self.end = Some(sysexits::SOFTWARE);
         }
@@ -102,14 +123,17 @@ mod tests {
     }
 
     #[test]
-    fn a_permit_is_missed_if_it_is_unread_a_fence_window_after_its_first_end() {
+    fn a_permit_is_harmless_if_it_stays_unread_or_its_effects_have_ended() {
         let mut watch = ExecutorWatch::default();
-        assert!(!watch.has_missed_permit(at(9_000)), "none was sent");
+        assert!(!watch.is_harmless(at(9_000)), "none was sent");
         watch.sent(Permit { epoch: Epoch(7), until: at(400), fence: Span::from_millis(800) });
         watch.has_read(Epoch(6));
-        assert!(!watch.has_missed_permit(at(1_199)));
-        assert!(watch.has_missed_permit(at(1_201)));
+        assert!(!watch.is_harmless(at(1_199)));
+        assert!(watch.is_harmless(at(1_201)));
         watch.has_read(Epoch(7));
-        assert!(!watch.has_missed_permit(at(9_000)));
+        watch.has_ended(Epoch(6));
+        assert!(!watch.is_harmless(at(9_000)));
+        watch.has_ended(Epoch(7));
+        assert!(watch.is_harmless(at(9_000)));
     }
 }

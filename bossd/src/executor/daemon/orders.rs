@@ -125,7 +125,11 @@ impl Daemon {
             Order::Escalate { epoch, limit } => {
                 self.transitions.escalate(epoch, limit, self.acted_since_boot);
             }
-            Order::MarkIdle { epoch } => self.mark_idle(epoch),
+            Order::MarkIdle { epoch } => {
+                // From now on no timer ends this process if it freezes.
+                self.tell(ToElector::EffectsEnded { epoch: epoch.0 });
+                self.mark_idle(epoch);
+            }
             Order::Say(word) => self.tell(ToElector::Report(word.into())),
             Order::Alarm(alarm) => {
                 if matches!(alarm, ExecutorAlarm::LettingGoFailed(_)) {

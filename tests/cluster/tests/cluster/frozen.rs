@@ -139,7 +139,7 @@ fn a_node_that_is_elected_with_a_frozen_executor_gives_way() {
     let (mut bed, boss) = with_frozen_successor();
     let frozen = usize::from(boss.index == 0);
     bed.client(boss.index).resign(&Resign { force: None }).expect("two others could");
-    bed.logged(frozen, "has not read its permit");
+    bed.logged(frozen, "stands still, and nothing of it is active");
     // Its control socket is still open, and nothing answers there.
     let next = bed.until("the next boss", |seen| acting(seen).filter(|it| it.epoch > boss.epoch));
     assert_ne!(next.index, frozen);
