@@ -45,7 +45,7 @@ fn of_share(share: &Share<'_>) -> Option<String> {
     let routes: Vec<_> =
         share.instances.iter().flat_map(|it| &it.routes).map(RouteOrRule::route).collect();
     let rules: Vec<_> =
-        share.instances.iter().flat_map(|it| &it.rules).map(RouteOrRule::of).collect();
+        share.instances.iter().flat_map(|it| &it.rules).map(RouteOrRule::rule).collect();
     if routes.is_empty() && rules.is_empty() {
         return None;
     }
@@ -95,15 +95,17 @@ struct RouteOrRule {
 
 impl RouteOrRule {
     fn route(statement: &Statement) -> Self {
-        let mut route = Self::of(statement);
-        if !statement.words.iter().any(|word| ["proto", "protocol"].contains(&word.as_str())) {
-            // After `nexthop`, it would be refused.
-            route.words = format!("proto {PROTOCOL} {}", route.words);
-        }
-        route
+        let route = Self::of(statement, &["proto", "protocol"]);
+        // After `nexthop`, it would be refused.
+        Self { words: format!("proto {PROTOCOL} {}", route.words), ..route }
     }
 
-    fn of(statement: &Statement) -> Self {
+    fn rule(statement: &Statement) -> Self {
+        Self::of(statement, &[])
+    }
+
+    /// `ignored` are the options that keepalived replaces.
+    fn of(statement: &Statement, ignored: &[&str]) -> Self {
         let mut words = Vec::new();
         let mut dropped = Vec::new();
         let mut is_ipv6 = false;
@@ -113,6 +115,7 @@ impl RouteOrRule {
             is_ipv6 |= word == "inet6" || address.parse::<Ipv6Addr>().is_ok();
             match word.as_str() {
                 "inet" | "inet6" => {}
+                option if ignored.contains(&option) => drop(given.next()),
                 "gw" => words.push("via".to_owned()),
                 "no_track" => dropped.push(word.clone()),
                 "or" | "track_group" => {

@@ -141,7 +141,10 @@ fn a_job_that_only_a_fault_or_a_stop_would_end_is_told() {
 #[test]
 fn routes_and_rules_are_a_hook() {
     let mut one = instance("VI_1", 51, 100, &["192.0.2.10"]);
-    let routes = ["0.0.0.0/0 gw 192.0.2.14 dev eth0 no_track", "2001:db8:1::/48 via 2001:db8::1"];
+    let routes = [
+        "0.0.0.0/0 gw 192.0.2.14 protocol static dev eth0 no_track",
+        "2001:db8:1::/48 via 2001:db8::1",
+    ];
     one.routes = routes.map(statement).to_vec();
     one.rules = vec![statement("from 192.0.2.0/24 table 100")];
     let found = import([server(vec![one])]);
