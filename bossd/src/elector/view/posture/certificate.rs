@@ -61,7 +61,9 @@ pub fn ends(status: &Status) -> Vec<CertificateEnd> {
     let others = status.members.iter().filter(|member| member.name != status.node);
     let others = others.filter_map(|member| {
         let certificate = member.certificate.filter(|it| Some(it.not_after_s) != of_authority)?;
-        end(&member.name, certificate.days_left)
+        let mut end = end(&member.name, certificate.days_left)?;
+        end.text.push_str(". If it has an earlier authority, do step 3 of AUTHORITY in bossctl(8)");
+        Some(end)
     });
     own.into_iter().chain(authority).chain(others).collect()
 }

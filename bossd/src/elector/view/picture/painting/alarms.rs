@@ -49,7 +49,8 @@ impl Background {
         let voters = links.iter().filter(|link| members.has_vote(&NodeId::new(&link.peer)));
         let gaps = voters.filter_map(|link| {
             // The alarm about an invalid message follows below.
-            let refusal = link.refusal.as_ref().filter(|_| link.cut_off.is_none());
+            let refusal =
+                link.refusal.as_ref().filter(|_| link.cut_off.is_none() && members.has_vote(me));
             let refusal =
                 refusal.map(|why| format!("{} runs, but is not connected; {why}", link.peer));
             refusal.or_else(|| self.presences.gap(now, leader?, link))
