@@ -14,7 +14,7 @@ use crate::executor::network;
 use crate::executor::{store_files, tls_files};
 use crate::hooks::report::{HooksReport, report};
 use crate::state::own_address::with_own_address;
-use crate::state::settings_copy::{self, SettingsCopy};
+use crate::state::settings_copy;
 use crate::{config, sys, sysexits};
 
 /// Checks the configuration with cluster.toml at `path`. Returns the exit status.
@@ -57,8 +57,7 @@ pub fn run(path: &Path, how: &Checking) -> u8 {
         }
         Err(why) => wrong.push(why),
     }
-    let copy = (!how.elsewhere).then(|| settings_copy::read(&config.tls.certificate)).flatten();
-    let present = copy.and_then(|copy| SettingsCopy::parse(&copy, &config.node.name)?.cluster);
+    let present = (!how.elsewhere).then(|| settings_copy::present(&config)).flatten();
     text.extend(present.and_then(|present| config::present_members(&config.cluster, &present)));
     if !clashes.warnings.is_empty() {
         let warnings = clashes.warnings.join("\n  ");

@@ -24,7 +24,7 @@ use crate::executor::store_files;
 use crate::names::{Found, Question};
 use crate::state::own_address::with_own_address;
 use crate::state::record::{named_cluster, other_cluster, other_data};
-use crate::state::settings_copy::{self, SettingsCopy};
+use crate::state::settings_copy;
 use crate::sysexits;
 
 /// Checks the store of the configuration with cluster.toml at `path`, or the one that `how` names.
@@ -200,8 +200,7 @@ impl CheckedStore {
 /// Returns the store that a command has added to the cluster. A program runs only if the file of this
 /// server names it.
 fn store_of_cluster(config: &Config) -> Option<String> {
-    let copy = settings_copy::read(&config.tls.certificate)?;
-    let cluster = SettingsCopy::parse(&copy, &config.node.name)?.cluster?;
+    let cluster = settings_copy::present(config)?;
     let address = cluster.state.members.store()?.1.address.to_string();
     Place::parse(&address).ok()?.program().is_none().then_some(address)
 }

@@ -267,7 +267,8 @@ mod tests {
     #[test]
     fn credentials_and_a_program_that_have_become_unusable_are_named() {
         let files = Files::new();
-        files.set_node("");
+        files.set_node("[tls]\ncertificate = \"node.crt\"\n");
+        let copy = crate::state::settings_copy::path(&files.0.path().join("node.crt"));
         let (key, program) = (files.0.path().join("store.key"), files.0.path().join("tie"));
         for (address, file, text, (good, bad)) in [
             ("etcd:http://127.0.0.1:9/web".into(), &key, "user = a\npassword = b", (0o600, 0o644)),
@@ -288,7 +289,14 @@ mod tests {
             assert_eq!(with_mode(good), None);
             let told = with_mode(bad).unwrap_or_default();
             assert!(told.contains("cannot use the store") && told.contains("chmod"), "{told}");
-            fs::remove_file(file).expect("ours");
+            // The store of the cluster counts, not that of the file.
+            let set_copy = |more: &str| fs::write(&copy, ["# cluster 7\n", CLUSTER, more].concat());
+            set_copy("").expect("ours");
+            assert_eq!(with_mode(bad), None);
+            set_copy(&more).expect("ours");
+            fs::write(files.cluster(), [CLUSTER, "[store]\n"].concat()).expect("ours");
+            assert_eq!(with_mode(bad), Some(told));
+            fs::remove_file(&copy).and_then(|()| fs::remove_file(file)).expect("ours");
         }
     }
 

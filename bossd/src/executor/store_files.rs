@@ -13,6 +13,7 @@ use crate::account::Account;
 use crate::config::{self, Attach, Config, StoreConfig};
 use crate::hooks::{access, startable};
 use crate::ipc::store::StoreFiles;
+use crate::state::settings_copy;
 use crate::tls::TlsError;
 
 /// Reads what the elector needs for a store. An observer that is not a member needs nothing: it may have
@@ -68,11 +69,16 @@ pub fn check(config: &Config) -> Result<(), String> {
 }
 
 /// The part of [`check`] that is cheap enough to repeat every few seconds: the credentials and the
-/// program.
+/// program. It is for the store that the cluster has now, which a command may have changed.
 pub(super) fn check_again(config: &Config) -> Result<(), String> {
-    let address = config::store_of(config).filter(|_| config.may_be_boss());
-    let Some(place) = address.and_then(|address| Place::parse(address).ok()) else { return Ok(()) };
-    let file = config.store.as_ref().and_then(|section| section.credentials.as_deref());
+    let Some(section) = config.store.as_ref().filter(|_| config.may_be_boss()) else {
+        return Ok(());
+    };
+    let present = settings_copy::present(config);
+    let store = present.as_ref().unwrap_or(&config.cluster).state.members.store();
+    let place = store.and_then(|(_, store)| Place::parse(&store.address.to_string()).ok());
+    let Some(place) = place else { return Ok(()) };
+    let file = section.credentials.as_deref();
     let files = StoreFiles { credentials: file.map(read_secret).transpose()?, ca_pem: Vec::new() };
     credentials(config, &files, &place)?;
     place.program().and_then(|argv| argv.first()).map_or(Ok(()), |path| check_program(path))

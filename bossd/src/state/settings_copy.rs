@@ -75,6 +75,11 @@ pub fn read(certificate: &Path) -> Option<String> {
     Some(text)
 }
 
+/// Returns the settings that the cluster has now, if there is a copy.
+pub fn present(config: &config::Config) -> Option<ClusterConfig> {
+    SettingsCopy::parse(&read(&config.tls.certificate)?, &config.node.name)?.cluster
+}
+
 /// Writes the copy durably, unless the file has this text already.
 pub fn write(certificate: &Path, text: &str) -> io::Result<()> {
     let file = path(certificate);
