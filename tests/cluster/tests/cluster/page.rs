@@ -102,13 +102,19 @@ fn the_page_follows_a_failover_without_a_reload() {
     browser.shows(".level", "UNSAFE");
     browser.is_readable("unsafe");
     bed.node_mut(reader).set_frozen(true);
+    // The clock of the browser is set back meanwhile.
+    browser.run("const now = Date.now; Date.now = () => now() - 3600000", "");
     browser.shows("#old", "Not updated since ");
+    let title = browser.run("return document.title", "");
+    assert!(title.as_str().is_some_and(|it| it.starts_with("NO ANSWER")), "{title}");
     browser.is_readable("old");
     bed.node_mut(reader).set_frozen(false);
     until("a page that is up to date again", || {
         let hidden = browser.run(&format!("{FIND} return it.hidden"), "#old");
         (hidden == Value::Bool(true)).then_some(())
     });
+    let title = browser.run("return document.title", "");
+    assert!(title.as_str().is_some_and(|it| it.starts_with("UNSAFE")), "{title}");
 }
 
 #[test]

@@ -4,7 +4,13 @@
 const QUIET_MS = 3000; // Then it asks again, without being told of a change.
 const OLD_MS = 8000; // Then the page says that it is out of date.
 
-let updated = Date.now(), fetching = false, again = false, events;
+const OLD_ICON = "data:image/svg+xml,%3Csvg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 16 16'%3E"
+  + "%3Cpath d='M0 6h16v4H0z' fill='gray'/%3E%3C/svg%3E";
+
+let updated = Date.now(), updatedTick = performance.now(), fetching = false, again = false, events;
+
+// The first clock can be set back, and the second one may stop while the machine sleeps.
+const quiet = () => Math.max(Date.now() - updated, performance.now() - updatedTick);
 
 // Changes `old` into `next`. What is the same stays, with its focus, its selection and its open details.
 function change(old, next) {
@@ -67,8 +73,8 @@ async function refresh() {
     document.title = page.title;
     change(document.getElementById('icon'), page.getElementById('icon'));
     change(document.body, page.body);
-    updated = Date.now();
-  } catch { /* If this lasts, `watch` says so. */ }
+    [updated, updatedTick] = [Date.now(), performance.now()];
+  } catch { markIfOld(); }
   fetching = false;
   if (again) refresh();
 }
@@ -84,14 +90,21 @@ function listen() {
   events.onerror = ({ target }) => { if (target.readyState === EventSource.CLOSED) setTimeout(listen, 10000); };
 }
 
+// The next update undoes this.
+function markIfOld() {
+  const note = document.getElementById('old');
+  if (quiet() <= OLD_MS || !note.hidden) return;
+  note.textContent = `Not updated since ${new Date(updated).toLocaleTimeString('en-GB')}: trying again`;
+  note.hidden = false;
+  document.body.className = 'old';
+  document.title = `NO ANSWER, was: ${document.title}`;
+  document.getElementById('icon').href = OLD_ICON;
+}
+
 function watch() {
-  const quiet = Date.now() - updated, note = document.getElementById('old');
-  if (quiet > OLD_MS && note.hidden && !document.hidden) {
-    note.textContent = `Not updated since ${new Date(updated).toLocaleTimeString('en-GB')}: trying again`;
-    note.hidden = false;
-    document.body.className = 'old';
-  }
-  if (quiet > QUIET_MS) refresh();
+  // A browser wakes a hidden tab seldom, so there only a failed request counts.
+  if (!document.hidden) markIfOld();
+  if (quiet() > QUIET_MS) refresh();
 }
 
 complete(document);

@@ -253,7 +253,7 @@ fn an_old_status_does_not_say_that_its_boss_still_acts() {
     case.status.age_ms = 6_000;
     // Alpha was seen for two seconds.
     let until = "<time datetime=\"2026-09-21T14:13:27Z\">";
-    case.says(&[">UNSAFE<", &format!("the last boss was alpha, until {until}")]);
+    case.says(&[">UNSAFE<", &format!("the last boss seen here was alpha, until {until}")]);
     case.boss = Some(Epoch(9));
     case.says(&["<h1 id=\"boss\">beta is boss</h1>"]);
 }

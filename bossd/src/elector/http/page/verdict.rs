@@ -179,7 +179,7 @@ fn reign(page: &mut Html, view: &View<'_>) {
         Some((entry, ended_s))
     });
     if let Some((entry, ended_s)) = last {
-        page.raw("<p class=\"since\">the last boss was ").text(&entry.node);
+        page.raw("<p class=\"since\">the last boss seen here was ").text(&entry.node);
         page.raw(", until ").time(ended_s, now_s).raw("</p>\n");
     }
 }
