@@ -107,9 +107,9 @@ impl FreezeLimit {
     }
 
     /// The limit for a node that is not boss and has a role, which lasts until then and has this
-    /// fence window. The end of the role wakes the loop.
+    /// fence window. The end of the role wakes the loop. A kill ends its tasks even after a failed demote.
     pub(super) fn of_role(machine: &Executor, role: Option<(Moment, Span)>) -> Option<Self> {
-        let (until, fence) = role.filter(|_| machine.is_idle())?;
+        let (until, fence) = role.filter(|_| machine.is_idle() || machine.is_stuck())?;
         Some(Self { end: until.plus(HooksConfig::freeze_slack(fence)), turn: None })
     }
 }

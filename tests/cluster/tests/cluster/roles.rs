@@ -9,7 +9,7 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use bossctl::playground::cluster::Plan;
-use control::interface::Switchover;
+use control::interface::{Resign, Switchover};
 use control::model::{Member, Status};
 use harness::{Acting, Bed, Seen, http, until};
 use nix::sys::signal::{Signal, kill};
@@ -260,6 +260,26 @@ fn a_role_of_a_server_whose_executor_stands_still_ends_before_another_member_get
     bed.agree_on(&boss);
     task.judge();
     bed.judge(Some(&boss));
+}
+
+#[test]
+fn a_role_ends_too_if_the_executor_stands_still_after_a_failed_demote() {
+    let fails = "#!/bin/sh\n[ \"$1\" != demote ] || [ ! -e \"$BOSS_RUN_DIRECTORY/../fails\" ]\n";
+    let mut bed = Bed::prepare(&with_script(plan(), "60-fails", fails));
+    let task = Task::of(&bed);
+    bed.start_all().expect("started");
+    let first = green(&mut bed, None);
+    let (boss, name) = (make_boss(&mut bed, first), bed.node(first).name.clone());
+    fs::write(bed.node(first).dir.join("fails"), "").expect("ours");
+    until("a resignation", || bed.client(first).resign(&Resign { force: None }).ok());
+    let next = bed.boss_after(&boss);
+    bed.logged(first, "the job may still be active on this node");
+    let count = task.runs_on(&bed, first, 0);
+    kill(bed.node(first).executor().expect("it runs"), Signal::SIGSTOP).expect("ours");
+    drain(&bed, next.index, &name).expect("two others are there");
+    let second = green(&mut bed, Some(first));
+    task.runs_on(&bed, second, count);
+    task.judge();
 }
 
 #[test]
