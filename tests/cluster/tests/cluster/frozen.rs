@@ -12,7 +12,7 @@ use std::thread;
 
 use bossctl::playground::cluster::{Place, Plan};
 use control::interface::Resign;
-use control::model::Phase;
+use control::model::{Alarm, Level, Phase};
 use harness::{Acting, Bed, Edge, Line, Seen, acting, boot_ns, until_closely};
 use nix::sys::signal::{Signal, kill};
 
@@ -171,7 +171,20 @@ fn without_the_timer_a_node_keeps_the_lease_while_its_frozen_executor_has_promot
         (boot_ns() > end_ns).then_some(())
     });
     assert_eq!(bed.status_of(boss.index).this.phase, Phase::Demoting);
+    // If it loses the lease, nothing can keep the promise. The status must say so.
+    let others = [1, 2].map(|step| (boss.index + step) % 3);
+    for frozen in [true, false] {
+        for other in others {
+            bed.node_mut(other).set_frozen(frozen);
+        }
+        let node = bed.node(if frozen { boss.index } else { others[0] });
+        until_closely("an alarm about the frozen executor", || {
+            let alarms = node.status().ok()?.alarms;
+            let is_it =
+                |it: &Alarm| it.level == Level::Unsafe && it.text.contains("has not demoted");
+            alarms.iter().any(is_it).then_some(())
+        });
+    }
     kill(executor, Signal::SIGCONT).expect("continued");
-    let next = bed.boss_after(&boss);
-    bed.judge(Some(&next));
+    whole(&mut bed);
 }

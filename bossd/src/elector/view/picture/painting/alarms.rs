@@ -1,7 +1,7 @@
 //! The alarms that this node raises itself. It shows them, and tells them to the other members.
 
 use control::model;
-use election::{Moment, NodeId, Snapshot};
+use election::{Moment, NodeId, Phase, Snapshot};
 
 use crate::config::is_of_members;
 use crate::elector::peers::LinkStatus;
@@ -19,11 +19,16 @@ impl Background {
         use model::Level::{Degraded, Unsafe};
         let stuck = "the demote failed: the job may still be active there. If you end it by hand, say \
                      so there with `bossd --clean-up --by-hand`";
+        // Only without the timer of the kernel.
+        let is_frozen = self.executor_silent && snapshot.phase == Phase::Fencing && !snapshot.stuck;
+        let frozen = "the main process of bossd stands still and has not demoted: the job may still be \
+                      active there. Kill that process";
         let not_renewed = self.not_renewed.as_ref();
         let not_renewed = not_renewed.map(|why| format!("its certificate was not renewed: {why}"));
         let known = [
             (Unsafe, snapshot.stuck.then(|| stuck.to_owned())),
             (Unsafe, self.alarm.clone()),
+            (Unsafe, is_frozen.then(|| frozen.to_owned())),
             // `explain` shows the first problem of a node that is not ready.
             (Degraded, self.runs_hooks().err()),
             (Degraded, self.room.clone().err()),
