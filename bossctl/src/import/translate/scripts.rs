@@ -71,10 +71,10 @@ pub(super) fn sections(
     if !places.is_empty() {
         let text = "keepalived does not wait for the scripts that it calls at a change of state. \
                     boss does: if the one for MASTER fails, another server takes over. If the one \
-                    for BACKUP fails, the job counts as still running, so end it with `exit 0`. As before, \
-                    the address is already there when they run. If some work must be done first, \
-                    let a `promote` hook do it and then set the address itself, in place of \
-                    `[[address]]` (man boss-hooks).";
+                    for BACKUP fails, the job counts as still running: it must exit with 0 once \
+                    the job has ended. As before, the address is already there when they run. If \
+                    some work must be done first, let a `promote` hook do it and then set the \
+                    address itself, in place of `[[address]]` (man boss-hooks).";
         findings.add(Kind::New, text, places);
     }
     all
