@@ -36,7 +36,11 @@ pub fn look(script: &HostFile, timeout: Option<Duration>) -> Vec<Remark> {
 /// Returns the remark about a script that the kernel cannot start by itself.
 pub fn first_line(script: &HostFile) -> Option<Remark> {
     let is_text = !script.text.contains(['\0', char::REPLACEMENT_CHARACTER]);
-    let text = "It does not begin with `#!`, so it cannot be started. Add the line `#!/bin/sh`.";
+    let text = if script.text.starts_with("\u{feff}#!") {
+        "It begins with a byte-order mark, so it cannot be started. Save it without one."
+    } else {
+        "It does not begin with `#!`, so it cannot be started. Add the line `#!/bin/sh`."
+    };
     (is_text && !script.text.starts_with("#!"))
         .then(|| Remark { line: Some(1), text: text.to_owned() })
 }
@@ -237,10 +241,12 @@ mod tests {
 
     #[test]
     fn a_script_needs_a_first_line_and_a_program_does_not() {
-        let is_told = |text: &str| {
+        let told = |text: &str| {
             let script = HostFile { path: "/x".into(), text: text.into(), mode: 0o755, owner: 0 };
-            first_line(&script).is_some()
+            first_line(&script).map(|remark| remark.text)
         };
+        assert!(told("\u{feff}#!/bin/sh\n").is_some_and(|it| it.contains("byte-order mark")));
+        let is_told = |text: &str| told(text).is_some();
         assert!(is_told("pidof haproxy\n") && is_told("\n#!/bin/sh\n"));
         assert!(!is_told("#!/bin/sh\n") && !is_told("\u{7f}ELF\0\0"));
     }
