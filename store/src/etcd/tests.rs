@@ -64,6 +64,17 @@ fn what_is_no_answer_of_etcd_says_nothing() {
 }
 
 #[test]
+fn missing_credentials_are_told_apart_from_wrong_ones() {
+    for (message, wanted) in
+        [("user name is empty", "asks for credentials"), ("authentication failed", "is wrong")]
+    {
+        let refused = response(400, &format!(r#"{{"message":"etcdserver: {message}"}}"#));
+        let Err(Failure::Refused(why)) = Etcd::object(&refused) else { panic!("it is refused") };
+        assert!(why.contains(wanted), "{why}");
+    }
+}
+
+#[test]
 fn a_missing_permission_is_not_blamed_on_the_password() {
     let denied = response(403, r#"{"message":"etcdserver: permission denied"}"#);
     let Err(Failure::Refused(why)) = Etcd::object(&denied) else { panic!("it is refused") };
