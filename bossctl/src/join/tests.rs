@@ -191,9 +191,10 @@ fn a_member_of_another_authority_gets_no_request() {
 #[test]
 fn a_closed_port_is_reported_at_once() {
     let newcomer = NewServer::new();
+    // A socket that is connected elsewhere takes no datagram, and keeps other tests off the port.
     let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).expect("a port");
     let address = socket.local_addr().expect("bound");
-    drop(socket);
+    socket.connect(address).expect("the loopback is up");
     let closed = newcomer.join(address).expect_err("nothing listens");
     assert!(matches!(closed, JoinError::Closed { .. }), "{closed}");
 }

@@ -143,11 +143,20 @@ mod tests {
     /// The target and the port of a record.
     type Host = (&'static str, u16);
 
+    /// Binds one port for UDP and TCP. A port that is free for one of them may be taken for the other.
+    fn on_one_port() -> (UdpSocket, TcpListener) {
+        let both = |_| {
+            let streams = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("the loopback is up");
+            let datagrams = UdpSocket::bind(streams.local_addr().expect("bound")).ok()?;
+            Some((datagrams, streams))
+        };
+        (0..1_000).find_map(both).expect("a port that is free for both")
+    }
+
     /// A name server on the loopback address that answers one query, by datagram or by TCP.
     fn name_server(code: RCODE, by_tcp: bool, hosts: &'static [Host]) -> SocketAddr {
-        let datagrams = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).expect("the loopback is up");
+        let (datagrams, streams) = on_one_port();
         let at = datagrams.local_addr().expect("bound");
-        let streams = TcpListener::bind(at).expect("a free port");
         thread::spawn(move || {
             let mut buffer = [0; 512];
             let (length, from) = datagrams.recv_from(&mut buffer).expect("a query");

@@ -4,6 +4,7 @@
 use std::net::{Ipv4Addr, SocketAddr, UdpSocket};
 
 use bossctl::playground::cluster::{Place, Plan};
+use bossctl::playground::ports::reserve;
 use harness::{Bed, Seen};
 
 use crate::steps::{drain, quick, whole};
@@ -92,13 +93,13 @@ fn succeed_each_other(criterion: &str, order: [&str; 5]) {
     }
 }
 
-/// Returns addresses on loopback. The system assigns the ports, which are then distributed so that
-/// they have the wanted order.
+/// Returns addresses on loopback. Their ports are distributed so that they have the wanted order.
 fn places() -> Vec<Place> {
     let address = |last| Ipv4Addr::new(127, 0, 0, last);
     let free = |_| {
         // Free on every address.
-        let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 0)).expect("a free port");
+        let everywhere = |at: SocketAddr| UdpSocket::bind((Ipv4Addr::UNSPECIFIED, at.port()));
+        let socket = reserve(everywhere).expect("a free port");
         let port = socket.local_addr().expect("bound").port();
         (port, socket)
     };
