@@ -120,6 +120,26 @@ impl<T> Sender<T> {
         self.queue.send(Queued::Message(message)).await.is_ok() && self.written().await
     }
 
+    /// Delivers a message, and holds back `result` until the other process can read the message, or has
+    /// ended.
+    pub fn deliver_before<R: Send + 'static>(
+        &self,
+        message: T,
+        result: oneshot::Receiver<R>,
+    ) -> oneshot::Receiver<R>
+    where
+        T: Send + 'static,
+    {
+        let (to, (sender, held_back)) = (self.clone(), oneshot::channel());
+        tokio::spawn(async move {
+            to.deliver(message).await;
+            if let Ok(result) = result.await {
+                let _ = sender.send(result);
+            }
+        });
+        held_back
+    }
+
     /// Queues a periodic message, unless the queue is half full. The rest is reserved for messages
     /// that are sent once. A dropped extension can at worst end the permit. Returns whether the
     /// message is queued.
@@ -186,6 +206,26 @@ mod tests {
         let mut read = Vec::new();
         theirs.read_to_end(&mut read).expect("it has ended");
         assert_eq!(read, words.iter().flat_map(to_frame).collect::<Vec<_>>());
+    }
+
+    #[tokio::test]
+    async fn a_result_is_held_back_until_the_message_can_be_read() {
+        let (ours, theirs) = std::os::unix::net::UnixStream::pair().expect("a pair");
+        let (to, _from) = channel::<String, String>(ours).expect("a channel");
+        let (_to, mut theirs) = channel::<String, String>(theirs).expect("a channel");
+        // The socket has no room for so much.
+        assert!(to.send("x".repeat(MAX_FRAME - 8)));
+        let (done, result) = oneshot::channel();
+        done.send(7).expect("it is awaited");
+        let mut held_back = to.deliver_before("last".to_owned(), result);
+        // All tasks of this thread run as far as they can.
+        for _ in 0..100 {
+            tokio::task::yield_now().await;
+        }
+        assert_eq!(held_back.try_recv(), Err(oneshot::error::TryRecvError::Empty));
+        theirs.first().await.expect("the long message");
+        assert_eq!(held_back.await, Ok(7));
+        assert_eq!(theirs.first().await.as_deref(), Some("last"));
     }
 
     #[tokio::test]

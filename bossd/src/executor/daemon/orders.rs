@@ -175,27 +175,14 @@ impl Daemon {
             let says_acting = !matches!(marker.read(), Marker::Idle { .. } | Marker::Missing);
             Recorded { result, says_acting }
         });
-        let written = self.after_telling(ToElector::Promoting { epoch: permit.epoch.0 }, written);
+        // A confirmation that is only queued would freeze with this process.
+        let promoting = ToElector::Promoting { epoch: permit.epoch.0 };
+        let written = match &self.elector {
+            Some(elector) => elector.to.deliver_before(promoting, written),
+            None => written,
+        };
         let until = clock::now().plus(PATIENCE);
         self.recording = Some(Recording::Acting { epoch: permit.epoch, until, written });
-    }
-
-    /// Holds back the result of a write until the elector can read this message, or has ended. A message
-    /// that is only queued would freeze with this process.
-    fn after_telling(
-        &self,
-        message: ToElector,
-        written: oneshot::Receiver<Recorded>,
-    ) -> oneshot::Receiver<Recorded> {
-        let Some(elector) = &self.elector else { return written };
-        let (to, (sender, told_and_written)) = (elector.to.clone(), oneshot::channel());
-        tokio::spawn(async move {
-            to.deliver(message).await;
-            if let Ok(recorded) = written.await {
-                let _ = sender.send(recorded);
-            }
-        });
-        told_and_written
     }
 
     /// X5, X7: makes sure that the marker says "acting". After a reboot only this node's claim says so,

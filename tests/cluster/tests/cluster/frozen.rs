@@ -6,6 +6,7 @@
 //! `BOSS_FREEZE_CLUSTERS`, the number of clusters that share them at the same time.
 
 use std::env;
+use std::fs;
 use std::os::unix::process::ExitStatusExt;
 use std::panic::resume_unwind;
 use std::thread;
@@ -146,6 +147,29 @@ fn a_node_that_is_elected_with_a_frozen_executor_gives_way() {
     // The permit still waits in its channel.
     kill(bed.node(frozen).executor().expect("it runs"), Signal::SIGCONT).expect("continued");
     bed.until("its next elector", |seen| seen[frozen].status()?.boss.as_ref().map(drop));
+    bed.judge(Some(&next));
+}
+
+#[test]
+fn a_boss_whose_executor_freezes_after_its_demote_gives_way() {
+    let mut bed = Bed::start(&three());
+    let boss = whole(&mut bed);
+    // X5: the node keeps the lease until it has recorded "idle".
+    let marker = bed.node(boss.index).dir.join("run/acting");
+    fs::remove_file(&marker).and_then(|()| fs::create_dir(&marker)).expect("our own directory");
+    bed.client(boss.index).resign(&Resign { force: None }).expect("two others could");
+    // The executor reports this after the end of its effects.
+    bed.until("the alarm about the record", |seen| {
+        let alarms = &seen[boss.index].status()?.alarms;
+        alarms.iter().any(|it| it.text.contains("cannot record that nothing")).then_some(())
+    });
+    let executor = bed.node(boss.index).executor().expect("it runs");
+    kill(executor, Signal::SIGSTOP).expect("stopped");
+    bed.logged(boss.index, "stands still, and nothing of it is active");
+    let next = bed.until("the next boss", |seen| acting(seen).filter(|it| it.epoch > boss.epoch));
+    fs::remove_dir(&marker).expect("our own directory");
+    kill(executor, Signal::SIGCONT).expect("continued");
+    bed.until("its next elector", |seen| seen[boss.index].status()?.boss.as_ref().map(drop));
     bed.judge(Some(&next));
 }
 
