@@ -309,7 +309,7 @@ impl PeerLink {
         if let Some(current) = self.current.take() {
             self.peer.set_lost(current.facts.id);
         }
-        if let Some(old) = self.peer.disconnect(reason) {
+        if let Some(old) = self.peer.disconnect() {
             old.connection.close(SURPLUS, b"replaced");
         }
         let peer = self.peer.name.clone();

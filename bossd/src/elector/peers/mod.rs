@@ -149,8 +149,6 @@ pub struct LinkStatus {
     pub since: Moment,
     /// The peer is connected, or was at some time.
     pub was_connected: bool,
-    /// Why the peer is not connected.
-    pub last_error: Option<String>,
     /// Why it or this node refuses the other one. It is running then, although it is not connected.
     pub refusal: Option<String>,
     /// The incarnation of the connected peer.

@@ -81,7 +81,6 @@ struct ConnectionState {
     was_connected: bool,
     /// The features in the last Hello.
     announced: Option<u64>,
-    last_error: Option<String>,
     said: [Option<Setback>; 2],
     /// Limits the log lines about setbacks.
     lines: Allowance,
@@ -115,7 +114,6 @@ impl PeerState {
             since: now(),
             was_connected: false,
             announced: None,
-            last_error: None,
             said: [None, None],
             lines: Allowance::new(LINES, BETWEEN_LINES, now()),
             invalid_message: false,
@@ -233,16 +231,14 @@ impl PeerState {
         }
         state.was_connected = true;
         state.announced = Some(next.features);
-        state.last_error = None;
         state.said = [None, None];
         state.in_use.replace(next)
     }
 
     /// Marks the peer as not connected, and drops its queue.
-    pub(super) fn disconnect(&self, reason: &str) -> Option<InUse> {
+    pub(super) fn disconnect(&self) -> Option<InUse> {
         let mut state = self.lock();
         state.since = now();
-        state.last_error = Some(reason.to_owned());
         state.dropped += state.queue.len() as u64;
         state.queue.clear();
         state.queued_bytes = 0;
@@ -253,9 +249,7 @@ impl PeerState {
     /// before.
     pub(super) fn note(&self, direction: Direction, setback: &Setback) -> Option<u64> {
         let mut state = self.lock();
-        if state.in_use.is_none() {
-            state.last_error = Some(setback.text(&self.name));
-        } else if matches!(setback, Setback::Failed(_)) {
+        if state.in_use.is_some() && matches!(setback, Setback::Failed(_)) {
             // An attempt from before the peer connected. The log must not end with "not connected".
             return None;
         }
@@ -267,9 +261,7 @@ impl PeerState {
 
     /// Returns why one side refused the last attempt to dial the peer, if the peer answered it.
     pub(super) fn refused_when_dialled(&self) -> Option<String> {
-        let state = self.lock();
-        let last = state.said[Direction::Dialled as usize].as_ref();
-        last.filter(|last| last.is_sign_of_life()).map(|last| last.text(&self.name))
+        self.lock().refusal(&self.name)
     }
 
     /// Closes the connection after an invalid message. The link handles the rest.
@@ -361,7 +353,6 @@ impl PeerState {
     }
 
     pub(super) fn status(&self) -> LinkStatus {
-        let refusal = self.refused_when_dialled();
         let state = self.lock();
         let in_use = state.in_use.as_ref();
         let cut_off = state.cut_off.as_ref().filter(|cut_off| !cut_off.is_forgotten(now()));
@@ -374,8 +365,7 @@ impl PeerState {
             }),
             since: state.since,
             was_connected: state.was_connected,
-            last_error: state.last_error.clone(),
-            refusal: refusal.filter(|_| in_use.is_none()),
+            refusal: state.refusal(&self.name).filter(|_| in_use.is_none()),
             incarnation: in_use.map(|in_use| in_use.incarnation),
             cut_off: cut_off.map(|cut_off| cut_off.what.clone()),
             dropped: state.dropped,
@@ -389,6 +379,12 @@ impl PeerState {
 }
 
 impl ConnectionState {
+    /// Returns why the last attempt to dial `peer` failed, if that shows that it runs.
+    fn refusal(&self, peer: &str) -> Option<String> {
+        let last = self.said[Direction::Dialled as usize].as_ref();
+        last.filter(|last| last.is_sign_of_life()).map(|last| last.text(peer))
+    }
+
     /// Refuses the peer from this moment on, before its link has handled the message.
     fn keep_out(&mut self, what: &str) {
         // Further invalid messages before that count as the same fault.

@@ -56,7 +56,7 @@ async fn two_nodes_connect_and_exchange_streams_and_datagrams() {
     assert_eq!(beta.received("alpha").await, full.body);
 
     let link = &alpha.peers.links()[0];
-    assert!(link.connected && link.rtt_us.is_some() && link.last_error.is_none(), "{link:?}");
+    assert!(link.connected && link.rtt_us.is_some(), "{link:?}");
     assert_eq!((link.incarnation, link.dropped), (Some(incarnation("beta")), 0));
 }
 
@@ -194,7 +194,6 @@ async fn an_attempt_that_fails_late_does_not_call_a_connected_peer_not_connected
     let state = alpha.peers.shared.peer("beta").expect("a member").state;
     let silence = Setback::Failed("no answer".to_owned());
     assert_eq!(state.note(Direction::Dialled, &silence), None, "it is connected");
-    assert_eq!(alpha.peers.links()[0].last_error, None);
     beta.peers.close("bossd stops").await;
     alpha.lost("beta").await;
     assert_eq!(state.note(Direction::Dialled, &silence), Some(0), "the same is news after a loss");

@@ -146,7 +146,6 @@ mod tests {
             rtt_us: None,
             since: Moment::default(),
             was_connected: true,
-            last_error: None,
             refusal: None,
             incarnation: None,
             cut_off: None,
