@@ -60,7 +60,7 @@ impl Watchdog {
 
     /// Sets how long the loop may freeze, depending on what is in effect. Called in each turn of
     /// the loop, and before writes that may wait for a disk but are no longer safety-relevant.
-    /// `role` is the end of the role that this node has, and its fence window.
+    /// `role` is the end of the right to a role that may be active, and its fence window.
     pub fn hold(
         &mut self,
         now: Moment,
@@ -69,7 +69,7 @@ impl Watchdog {
         role: Option<(Moment, Span)>,
     ) {
         let limit = FreezeLimit::of(now, machine, is_clean_up);
-        self.lifeline.set(now, limit.or_else(|| FreezeLimit::of_role(machine, role)));
+        self.lifeline.set(now, limit.or_else(|| FreezeLimit::of_role(now, machine, role)));
     }
 
     /// Returns whether the kernel timer is set.

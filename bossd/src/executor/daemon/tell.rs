@@ -33,6 +33,8 @@ impl Daemon {
     /// At the end: invalidates state.json and waits until the last records are written, if their
     /// disk answers.
     pub(super) async fn write_last_records(&mut self) {
+        // The last turn may have ended a role.
+        self.hold_lifeline(clock::now());
         let end = self.state_json.end(clock::now());
         let written = self.records.ask(move || end.write());
         let answer = tokio::select! {

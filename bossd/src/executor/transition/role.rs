@@ -57,6 +57,8 @@ struct EndingRole {
     epoch: u64,
     /// The end of the fence window. The elector does not wait longer for hooks.
     until: Moment,
+    /// The end of the right to the role, and its fence window. `None` if this process never had it.
+    right: Option<(Moment, Span)>,
     tasks: EndingTasks,
 }
 
@@ -128,7 +130,7 @@ impl Transitions {
 
     /// Makes sure that the elector learns when the role of this epoch is over, which may be now.
     fn expect_end(&mut self, now: Moment, epoch: u64) {
-        let over = EndingRole { epoch, until: now, tasks: EndingTasks::Ended };
+        let over = EndingRole { epoch, until: now, right: None, tasks: EndingTasks::Ended };
         let ending = self.role.ending.get_or_insert(over);
         ending.epoch = ending.epoch.max(epoch);
     }
@@ -155,17 +157,17 @@ impl Transitions {
     }
 
     fn end_role(&mut self, now: Moment, why: &str) {
-        let Some(HeldRole { role, until: _, fence }) = self.role.held.take() else { return };
+        let Some(HeldRole { role, until, fence }) = self.role.held.take() else { return };
         let OwnRole { name, epoch } = role;
         info!(
             message_id = journal::ROLE_GIVEN_UP,
             "giving up the role {name}, epoch {epoch}: {why}"
         );
         self.tasks.worker.send(ToWorker::SharedRole(None));
-        let until = now.plus(fence);
+        let (right, until) = (Some((until, fence)), now.plus(fence));
         let may_run = std::mem::take(&mut self.role.may_run);
         let tasks = if may_run { EndingTasks::Running } else { EndingTasks::Ended };
-        self.role.ending = Some(EndingRole { epoch, until, tasks });
+        self.role.ending = Some(EndingRole { epoch, until, right, tasks });
         if may_run {
             self.end_role_tasks(epoch, until);
         }
@@ -208,7 +210,7 @@ impl Transitions {
         }
         let until = now.plus(self.config.cluster.state.timing.fence);
         let tasks = EndingTasks::Running;
-        self.role.ending = Some(EndingRole { epoch: last.unwrap_or_default(), until, tasks });
+        self.role.ending = Some(EndingRole { epoch: last.unwrap_or_default(), until, right: None, tasks });
         let survivors = self.tasks.worker.survivors_of_roles().clone();
         left.count_among(&survivors);
         let outcomes = self.outcomes.clone();
@@ -272,10 +274,12 @@ impl Transitions {
         ))
     }
 
-    /// Returns the end of the role that this node has, and the time in which it has to give it up
-    /// then.
+    /// Returns the end of the right to the role that this node has or is giving up, and its fence
+    /// window. Returns `None` if processes have survived SIGKILL, because nothing ends them.
     pub(in crate::executor) fn role_end(&self) -> Option<(Moment, Span)> {
-        self.role.held.as_ref().map(|held| (held.until, held.fence))
+        let ending = self.role.ending.as_ref();
+        let ending = ending.filter(|ending| !matches!(ending.tasks, EndingTasks::Left(_)));
+        self.role.held.as_ref().map(|held| (held.until, held.fence)).or_else(|| ending?.right)
     }
 
     /// Returns whether this node has a role, or is still giving one up.

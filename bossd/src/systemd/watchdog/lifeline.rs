@@ -106,11 +106,17 @@ impl FreezeLimit {
         Some(Self { end: from.plus(slack), turn: Some(now.plus(slack.part(TURNS))) })
     }
 
-    /// The limit for a node that is not boss and has a role, which lasts until then and has this
-    /// fence window. The end of the role wakes the loop. A kill ends its tasks even after a failed demote.
-    pub(super) fn of_role(machine: &Executor, role: Option<(Moment, Span)>) -> Option<Self> {
+    /// The limit for a node that is not boss and has a role or gives one up. Its right lasts until then,
+    /// and has this fence window. After that, each turn postpones the kill, as during a demote. A kill ends
+    /// the tasks even after a failed demote.
+    pub(super) fn of_role(now: Moment, machine: &Executor, role: Option<(Moment, Span)>) -> Option<Self> {
         let (until, fence) = role.filter(|_| machine.is_idle() || machine.is_stuck())?;
-        Some(Self { end: until.plus(HooksConfig::freeze_slack(fence)), turn: None })
+        let slack = HooksConfig::freeze_slack(fence);
+        Some(if until.over_when_either(now) {
+            Self { end: now.plus(slack), turn: Some(now.plus(slack.part(TURNS))) }
+        } else {
+            Self { end: until.plus(slack), turn: Some(until) }
+        })
     }
 }
 
@@ -175,10 +181,13 @@ mod tests {
         let role = Some((at(1_000), FENCE));
         let nothing = Marker::Missing;
         let idle = Executor::start(at(0), nothing, None, FENCE, Span::ZERO, GRACEFUL);
-        let end = at(1_000).plus(HooksConfig::freeze_slack(FENCE));
-        assert_eq!(FreezeLimit::of_role(&idle, role), Some(FreezeLimit { end, turn: None }));
-        assert_eq!(FreezeLimit::of_role(&idle, None), None);
-        assert_eq!(FreezeLimit::of_role(&acting(), role), None);
+        let slack = HooksConfig::freeze_slack(FENCE);
+        let limit = |from: Moment, turn| Some(FreezeLimit { end: from.plus(slack), turn: Some(turn) });
+        assert_eq!(FreezeLimit::of_role(at(620), &idle, role), limit(at(1_000), at(1_000)));
+        let turn = at(1_100).plus(slack.part(TURNS));
+        assert_eq!(FreezeLimit::of_role(at(1_100), &idle, role), limit(at(1_100), turn));
+        assert_eq!(FreezeLimit::of_role(at(620), &idle, None), None);
+        assert_eq!(FreezeLimit::of_role(at(620), &acting(), role), None);
     }
 
     #[test]

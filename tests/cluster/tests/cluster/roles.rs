@@ -41,8 +41,13 @@ struct Task {
 impl Task {
     /// Gives the nodes the task, before they start.
     fn of(bed: &Bed) -> Self {
+        Self::with_script(bed, TASK)
+    }
+
+    /// The same with another script, in which `@` begins the paths of its files.
+    fn with_script(bed: &Bed, script: &str) -> Self {
         let files = bed.dir().join("task");
-        let run = TASK.replace('@', files.to_str().expect("plain"));
+        let run = script.replace('@', files.to_str().expect("plain"));
         for index in 0..bed.size() {
             let file = OpenOptions::new().append(true).open(bed.node(index).dir.join("node.toml"));
             let section = format!(
@@ -260,6 +265,28 @@ fn a_role_of_a_server_whose_executor_stands_still_ends_before_another_member_get
     bed.agree_on(&boss);
     task.judge();
     bed.judge(Some(&boss));
+}
+
+#[test]
+fn a_role_ends_too_if_the_executor_stands_still_while_it_gives_the_role_up() {
+    let mut bed = Bed::prepare(&plan());
+    let freezes = "trap 'ours=$(cat @.freeze) && rm @.freeze && kill -STOP $ours' TERM";
+    let task = Task::with_script(&bed, &TASK.replace("trap '' TERM", freezes));
+    bed.start_all().expect("started");
+    let first = green(&mut bed, None);
+    let (other, name) = ((first + 1) % 3, bed.node(first).name.clone());
+    make_boss(&mut bed, other);
+    let count = task.runs_on(&bed, first, 0);
+    // The worker would end the task by itself after some seconds.
+    let ours = format!("{} {}", bed.node(first).executor().expect("it runs"), worker(&bed, first));
+    let list = task.files.with_extension("freeze");
+    fs::write(&list, ours).expect("ours");
+    drain(&bed, other, &name).expect("two others are there");
+    let second = green(&mut bed, Some(first));
+    task.runs_on(&bed, second, count);
+    // It is still there if SIGKILL came before the task had run its trap.
+    drop(fs::remove_file(list));
+    task.judge();
 }
 
 #[test]
