@@ -55,6 +55,11 @@ impl ExecutorWatch {
         }
     }
 
+    /// Returns whether effects of the last permit may be active.
+    fn may_act(&self) -> bool {
+        matches!(self.permit, Some((_, Effects::Possible)))
+    }
+
     /// Returns whether the last permit has no effect, and can have none any more.
     fn is_harmless(&self, now: Moment) -> bool {
         self.permit.is_some_and(|(permit, effects)| match effects {
@@ -92,8 +97,10 @@ impl Driver {
             let _ = self.node.handle_command(now, 0, Command::SetReady(ready.is_ok()));
             self.pictured = None;
         }
+        self.background.is_frozen_acting = is_silent && self.executor_watch.may_act();
         let is_over = is_silent && self.executor_watch.is_harmless(now);
-        if is_over && matches!(self.node.phase(), Phase::Promoting | Phase::Demoting) {
+        let leads = matches!(self.node.phase(), Phase::Promoting | Phase::Boss | Phase::Demoting);
+        if is_over && leads {
             error!(
                 message_id = journal::EXECUTOR_HANGS,
                 "the executor stands still, and nothing of it is active: ending, so that another \
@@ -129,11 +136,11 @@ mod tests {
         watch.sent(Permit { epoch: Epoch(7), until: at(400), fence: Span::from_millis(800) });
         watch.has_read(Epoch(6));
         assert!(!watch.is_harmless(at(1_199)));
-        assert!(watch.is_harmless(at(1_201)));
+        assert!(watch.is_harmless(at(1_201)) && !watch.may_act());
         watch.has_read(Epoch(7));
         watch.has_ended(Epoch(6));
-        assert!(!watch.is_harmless(at(9_000)));
+        assert!(!watch.is_harmless(at(9_000)) && watch.may_act());
         watch.has_ended(Epoch(7));
-        assert!(watch.is_harmless(at(9_000)));
+        assert!(watch.is_harmless(at(9_000)) && !watch.may_act());
     }
 }

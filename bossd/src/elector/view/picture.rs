@@ -152,6 +152,8 @@ pub struct Background {
     pub(in crate::elector) executor_gone: bool,
     /// The executor stands still.
     executor_silent: bool,
+    /// It stands still, and its effects may be active.
+    pub(in crate::elector) is_frozen_acting: bool,
     /// The executor's alarm.
     pub(in crate::elector) alarm: Option<String>,
     /// Why a lost peer could not be confirmed to be off.
@@ -196,6 +198,7 @@ impl Background {
             room: Ok(()),
             awake: Ok(()),
             executor_silent: false,
+            is_frozen_acting: false,
             timing: config.cluster.state.timing,
             file: prepare::canonical(start)
                 .unwrap_or_else(|_| config.cluster.canonical.clone())

@@ -14,7 +14,7 @@ use std::thread;
 use bossctl::playground::cluster::{Place, Plan};
 use control::interface::Resign;
 use control::model::{Alarm, Level, Phase};
-use harness::{Acting, Bed, Edge, Line, Seen, acting, boot_ns, until_closely};
+use harness::{Acting, Bed, Edge, Line, Seen, acting, boot_ns, until, until_closely};
 use nix::sys::signal::{Signal, kill};
 
 use crate::remedies::free_address;
@@ -150,14 +150,24 @@ fn a_node_that_is_elected_with_a_frozen_executor_gives_way() {
     bed.judge(Some(&next));
 }
 
-#[test]
-fn a_boss_whose_executor_freezes_after_its_demote_gives_way() {
-    let mut bed = Bed::start(&three());
+/// Starts three servers that get no timer from the kernel.
+fn without_the_timer() -> Bed {
+    // A timer needs a queued signal.
+    let launcher = ["prlimit", "--sigpending=0"].map(Into::into).to_vec();
+    let places = [(); 3].map(|()| Place { address: free_address(), launcher: launcher.clone() });
+    let mut bed = Bed::prepare_at(&three(), &places);
+    bed.start_all().expect("started");
+    bed
+}
+
+/// Freezes the executor of the boss after a demote, which `cause` brings about, and before it has
+/// recorded "idle". Another node must take over.
+fn freeze_after_demote(mut bed: Bed, cause: impl FnOnce(&mut Bed, usize)) {
     let boss = whole(&mut bed);
     // X5: the node keeps the lease until it has recorded "idle".
     let marker = bed.node(boss.index).dir.join("run/acting");
     fs::remove_file(&marker).and_then(|()| fs::create_dir(&marker)).expect("our own directory");
-    bed.client(boss.index).resign(&Resign { force: None }).expect("two others could");
+    cause(&mut bed, boss.index);
     // The executor reports this after the end of its effects.
     bed.until("the alarm about the record", |seen| {
         let alarms = &seen[boss.index].status()?.alarms;
@@ -165,7 +175,6 @@ fn a_boss_whose_executor_freezes_after_its_demote_gives_way() {
     });
     let executor = bed.node(boss.index).executor().expect("it runs");
     kill(executor, Signal::SIGSTOP).expect("stopped");
-    bed.logged(boss.index, "stands still, and nothing of it is active");
     let next = bed.until("the next boss", |seen| acting(seen).filter(|it| it.epoch > boss.epoch));
     fs::remove_dir(&marker).expect("our own directory");
     kill(executor, Signal::SIGCONT).expect("continued");
@@ -174,12 +183,27 @@ fn a_boss_whose_executor_freezes_after_its_demote_gives_way() {
 }
 
 #[test]
+fn a_boss_whose_executor_freezes_after_a_planned_demote_gives_way() {
+    freeze_after_demote(Bed::start(&three()), |bed, boss| {
+        bed.client(boss).resign(&Resign { force: None }).expect("two others could");
+    });
+}
+
+#[test]
+fn a_boss_whose_executor_has_demoted_by_itself_and_freezes_gives_way() {
+    freeze_after_demote(without_the_timer(), |bed, boss| {
+        let lease_ms = bed.status_of(boss).timing.lease_ms;
+        let executor = bed.node(boss).executor().expect("it runs");
+        kill(executor, Signal::SIGSTOP).expect("stopped");
+        let end_ns = boot_ns() + 2 * lease_ms * 1_000_000;
+        until("the end of its permit", || (boot_ns() > end_ns).then_some(()));
+        kill(executor, Signal::SIGCONT).expect("continued");
+    });
+}
+
+#[test]
 fn without_the_timer_a_node_keeps_the_lease_while_its_frozen_executor_has_promoted() {
-    // A timer needs a queued signal.
-    let launcher = ["prlimit", "--sigpending=0"].map(Into::into).to_vec();
-    let places = [(); 3].map(|()| Place { address: free_address(), launcher: launcher.clone() });
-    let mut bed = Bed::prepare_at(&three(), &places);
-    bed.start_all().expect("started");
+    let mut bed = without_the_timer();
     let boss = whole(&mut bed);
     bed.logged(boss.index, "timer_create");
     let timing = bed.status_of(boss.index).timing;

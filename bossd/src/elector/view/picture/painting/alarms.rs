@@ -20,7 +20,7 @@ impl Background {
         let stuck = "the demote failed: the job may still be active there. If you end it by hand, say \
                      so there with `bossd --clean-up --by-hand`";
         // Only without the timer of the kernel.
-        let is_frozen = self.executor_silent && snapshot.phase == Phase::Fencing && !snapshot.stuck;
+        let is_frozen = self.is_frozen_acting && snapshot.phase == Phase::Fencing && !snapshot.stuck;
         let frozen = "the main process of bossd stands still and has not demoted: the job may still be \
                       active there. Kill that process";
         let not_renewed = self.not_renewed.as_ref();
