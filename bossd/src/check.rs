@@ -67,7 +67,8 @@ pub fn run(path: &Path, how: &Checking) -> u8 {
     wrong.extend(own_addresses::taken(&config));
     if !how.elsewhere {
         wrong.extend(network::check(&config));
-        wrong.extend(store_files::check(&config).err());
+        let store = store_files::check(&config).and_then(|()| store_files::check_again(&config));
+        wrong.extend(store.err());
     }
     if let Some(processes) = processes.filter(|_| config.may_be_boss()) {
         let fence = config.cluster.state.timing.fence;
