@@ -13,6 +13,7 @@ use tracing::{error, info, warn};
 
 use super::followers::Target;
 use super::periodic_check::PeriodicCheck;
+use super::record::Record;
 use super::runner::survivors::Survivors;
 use crate::config::{Config, KeepalivedConfig};
 use crate::hooks::directory::{HookDirectory, SkippedHook};
@@ -284,12 +285,26 @@ impl HookCheckInput {
         let found = directory.as_ref();
         let files = found.map(|found| list(found, &self.keepalived)).unwrap_or_default();
         let skipped_hooks = found.map(|found| found.skipped.clone()).unwrap_or_default();
-        let changed = kept::changed(&self.run_directory);
+        let changed = kept::changed(&self.run_directory).or_else(|| self.added(found.ok()?));
         let verdict = directory.and_then(|found| match found.refused.first() {
             None => Ok(()),
             Some(refused) => Err(refused.reason.to_string()),
         });
         HookCheckResult { files, skipped_hooks, verdict, changed }
+    }
+
+    /// Names a hook that the promote of this node did not have, with the remedy.
+    fn added(&self, found: &HookDirectory) -> Option<String> {
+        let promoted = Record::of_hooks(&self.run_directory).known()?;
+        // A reload may have changed the directory.
+        let is_promoted =
+            |path: &Path| promoted.iter().any(|it| Path::new(it).file_name() == path.file_name());
+        let added = found.hooks.iter().find(|hook| !is_promoted(&hook.path))?;
+        Some(format!(
+            "{} is new since this node was promoted: it has started nothing, and the demote will not \
+             call it. Stop by hand what it would stop, and promote anew (bossctl resign)",
+            added.path.display()
+        ))
     }
 
     /// Reads the hooks. A missing directory counts as empty if the member needs no hooks. This

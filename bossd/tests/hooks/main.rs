@@ -1,5 +1,6 @@
 //! Tests that run real hooks: shell scripts in temporary directories.
 
+mod examples;
 mod files;
 mod pipes;
 mod scripts;

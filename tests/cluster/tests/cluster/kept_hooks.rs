@@ -10,6 +10,7 @@ use control::model::Level;
 use harness::{Acting, Bed, boot_ns, until};
 use nix::sys::signal::{Signal, kill};
 
+use crate::steps::{all_say, whole};
 use crate::{three, with_script};
 
 /// Records each event. The changed version writes another line.
@@ -65,6 +66,27 @@ fn a_hook_that_changes_under_the_boss_is_reported_and_its_old_version_demotes() 
     fs::rename(&new, &path).expect("ours");
     let last = is_told_and_let_go(&mut bed, &third, "was changed");
     bed.judge(Some(&last));
+}
+
+#[test]
+fn a_hook_that_is_new_on_the_boss_is_reported_until_the_next_promote() {
+    let mut bed = Bed::start(&three());
+    let first = whole(&mut bed);
+    for index in 0..bed.size() {
+        let new = job(&bed, index).with_extension("new");
+        fs::write(&new, JOB).expect("ours");
+        fs::set_permissions(&new, Permissions::from_mode(0o755)).expect("ours");
+        fs::rename(&new, job(&bed, index)).expect("ours");
+    }
+    let is_it = |reason: &String| reason.contains("50-job is new since this node was promoted");
+    all_say(&mut bed, "the new hook", |status| {
+        status.posture.level == Level::Degraded && status.posture.reasons.iter().any(is_it)
+    });
+    bed.client(first.index).resign(&Resign { force: None }).expect("two others could");
+    let next = bed.boss_after(&first);
+    all_say(&mut bed, "no new hook", |status| !status.posture.reasons.iter().any(is_it));
+    assert!(done(&bed, first.index).is_empty());
+    assert_eq!(done(&bed, next.index), ["promote"]);
 }
 
 #[test]

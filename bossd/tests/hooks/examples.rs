@@ -1,0 +1,37 @@
+//! The example for cron jobs, with its files in a temporary directory.
+
+use std::fs;
+use std::io::{BufRead, BufReader, Read};
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+/// Returns a shell that runs this example with `run` in place of the run directory.
+fn example(name: &str, run: &Path) -> Command {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../etc/examples").join(name);
+    let text = fs::read_to_string(path).unwrap().replace("/run/boss", run.to_str().unwrap());
+    let mut shell = Command::new("/bin/sh");
+    shell.args(["-c", &text, name]).env("BOSS_URGENT", "1");
+    shell
+}
+
+#[test]
+fn a_cron_job_runs_only_on_the_boss_and_an_urgent_demote_kills_it_with_its_children() {
+    let run = tempfile::tempdir().unwrap();
+    let hook = |event: &str| example("40-cron.disabled", run.path()).arg(event).status().unwrap();
+    let says = || example("on-boss", run.path()).args(["echo", "ran"]).output().unwrap().stdout;
+    assert_eq!(says(), b"");
+    assert!(hook("promote").success());
+    assert_eq!(says(), b"ran\n");
+
+    // Its child does not have the lock, like each child of a Python program.
+    let job = "sh -c 'echo started; sleep 20; echo survived' 9>&-; true";
+    let mut starter = example("on-boss", run.path());
+    let mut job = starter.args(["sh", "-c", job]).stdout(Stdio::piped()).spawn().unwrap();
+    let (mut output, mut text) = (BufReader::new(job.stdout.take().unwrap()), String::new());
+    output.read_line(&mut text).unwrap();
+    assert!(hook("demote").success());
+    output.read_to_string(&mut text).unwrap();
+    assert_eq!(text, "started\n");
+    assert!(!job.wait().unwrap().success());
+    assert_eq!(says(), b"");
+}
