@@ -171,6 +171,7 @@ impl Failure {
             Self::Daemon(
                 ClientError::NotThere { .. }
                 | ClientError::Silent { .. }
+                | ClientError::TooOld
                 | ClientError::NotUnderstood { .. },
             ) => Exit::NotThere,
             Self::Join(error) => error.exit(),

@@ -59,6 +59,12 @@ pub enum ClientError {
     /// The daemon refuses the request.
     #[error("{0}")]
     Refused(Refusal),
+    /// The daemon does not know the method.
+    #[error(
+        "the bossd that runs is too old for this command. An upgrade of the package does not restart \
+         it: see UPGRADE in bossd(8)"
+    )]
+    TooOld,
     /// The daemon uses another version of the interface, or the listener is another program.
     #[error(
         "bossctl does not understand the reply of bossd ({why}): check that `bossctl version` and \
@@ -337,6 +343,7 @@ fn parse_reply<R: DeserializeOwned>(reply: Reply) -> Result<R, ClientError> {
     match reply.error {
         Some(name) => Err(match Refusal::from_fault(&name, &reply.parameters) {
             Some(refusal) => ClientError::Refused(refusal),
+            None if name == "org.varlink.service.MethodNotFound" => ClientError::TooOld,
             None => ClientError::NotUnderstood { why: format!("{name} {}", reply.parameters) },
         }),
         None => Ok(serde_json::from_value(reply.parameters).map_err(FrameError::from)?),

@@ -119,7 +119,11 @@ pub fn wait(socket: &Path, args: &args::Wait) -> Result<Exit, Failure> {
             }
             Ok(Err(what)) => Failure::WaitedInVain { waited: args.timeout, what },
             // Waiting does not resolve these errors.
-            Err(error @ (ClientError::Denied { .. } | ClientError::NotUnderstood { .. })) => {
+            Err(
+                error @ (ClientError::Denied { .. }
+                | ClientError::TooOld
+                | ClientError::NotUnderstood { .. }),
+            ) => {
                 return Err(error.into());
             }
             Err(ClientError::Refused(refusal)) => {

@@ -134,7 +134,9 @@ pub(crate) fn if_lost(client: &mut Client) -> Result<Option<String>, ClientError
 fn known(answer: Result<Value, ClientError>) -> Result<Option<Value>, ClientError> {
     match answer {
         Ok(document) => Ok(Some(document)),
-        Err(ClientError::Refused(_) | ClientError::NotUnderstood { .. }) => Ok(None),
+        Err(ClientError::Refused(_) | ClientError::TooOld | ClientError::NotUnderstood { .. }) => {
+            Ok(None)
+        }
         Err(error) => Err(error),
     }
 }

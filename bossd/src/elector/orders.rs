@@ -4,6 +4,7 @@
 #[cfg(test)]
 mod first_release;
 pub(super) mod members;
+mod old_voters;
 mod order;
 mod preview;
 mod warnings;
@@ -22,6 +23,7 @@ pub use preview::Foreseen;
 pub(super) use warnings::MemberWarnings;
 
 use self::members::{conflict, too_old};
+use self::old_voters::needs_upgrade;
 use self::order::{done, refusal};
 use super::control::{ControlRequest, Request};
 use super::peers::wire::kind;
@@ -246,6 +248,10 @@ impl Forwards {
         if matches!(command, ClusterCommand::Member(_))
             && let Some(refusal) = conflict(&order, &before, |member| peers.features(member))
         {
+            return CommandOutcome::Answered(Err(refusal));
+        }
+        // Each node tests this, because the leader may be the old one.
+        if let Some(refusal) = needs_upgrade(&order, &before.state, |it| peers.features(it)) {
             return CommandOutcome::Answered(Err(refusal));
         }
         let preview = &mut node.preview(now, &order);

@@ -17,6 +17,7 @@ use serde::{Deserialize, Serialize};
 use super::order::existing;
 use crate::config;
 use crate::elector::peers::hello;
+use crate::state::document::NO_SERVER;
 
 /// A change of members, which is also its form on the wire. New variants come last.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -200,8 +201,10 @@ pub(in crate::elector) fn unprepared<'a>(
     me: &NodeId,
     features: impl Fn(&str) -> Option<u64>,
 ) -> Vec<(&'a NodeId, bool)> {
-    // The rules of a record in a store are those of the servers.
-    let servers = members.iter().filter(|(_, member)| !member.address.is_store());
+    // The rules of a record in a store are those of the servers. A leader of the first release leaves
+    // only its placeholder, which an operator must be able to remove.
+    let is_server = |address: &Address| !address.is_store() && address.to_string() != NO_SERVER;
+    let servers = members.iter().filter(|(_, member)| is_server(&member.address));
     let voters = servers.filter(|(_, member)| member.kind.votes()).map(|(name, _)| name);
     let others = voters.filter(|voter| *voter != me);
     let announced = others.map(|voter| (voter, features(voter.as_str())));

@@ -97,6 +97,7 @@ pub fn judge(status: &Status) -> Posture {
         cluster::boss(status, &mut found);
         found.extend(alarms);
         store_findings::in_use(status, &mut found);
+        found.extend(store_findings::of_first_release(status));
         cluster::successors(status, &mut found);
         checks::failing(status, &mut found);
         for member in &status.members {

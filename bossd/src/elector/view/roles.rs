@@ -8,12 +8,14 @@ use election::{Moment, RoleRule, Span, Timing, sizes};
 
 use super::versions::FIRST;
 
-/// Returns the roles with the members that have them.
-pub(super) fn shown(rules: &[RoleRule], members: &[Member]) -> Vec<Role> {
+/// Returns the roles with the members that have them. While the cluster `is_paused`, no leader takes a
+/// role from a member that is lost, although its right ends.
+pub(super) fn shown(rules: &[RoleRule], members: &[Member], is_paused: bool) -> Vec<Role> {
     let there = members.iter().filter(|member| obstacle(member).is_none()).count();
     let shown = rules.iter().zip(sizes(rules, there)).map(|(rule, wanted)| {
         let has = |member: &&Member| {
             member.role.as_ref().is_some_and(|it| it.name == rule.name.as_str() && !it.ending)
+                && (member.connected || !is_paused)
         };
         Role {
             name: rule.name.to_string(),
@@ -122,22 +124,32 @@ mod tests {
     }
 
     #[test]
+    fn a_member_that_is_lost_during_a_pause_does_not_count_for_its_role() {
+        let (rules, mut status) = ([rule("green", Share::Count(1))], golden());
+        assert_eq!(shown(&rules, &status.members, true)[0].has, 1);
+        status.members[0].connected = false;
+        assert_eq!(shown(&rules, &status.members, true)[0].has, 0);
+        assert_eq!(shown(&rules, &status.members, false)[0].has, 1, "the leader may reach it");
+    }
+
+    #[test]
     fn only_members_that_are_there_and_can_have_a_role_count() {
         let rules = [rule("green", Share::Part { of: 1, whole: 3 }), rule("red", Share::Rest)];
         let mut status = golden();
-        assert_eq!(shown(&rules, &status.members), status.roles, "gamma is a witness");
+        assert_eq!(shown(&rules, &status.members, false), status.roles, "gamma is a witness");
         status.members[2].kind = Kind::Voter;
         (status.members[2].drained, status.members[2].connected) = (None, true);
-        assert_eq!(shown(&rules, &status.members)[1].wanted, 2);
+        assert_eq!(shown(&rules, &status.members, false)[1].wanted, 2);
         let drained = Some(Drained { reason: None, until_s: None });
         status.members[0].drained = drained;
         status.members[1].version = Some(FIRST.to_owned());
-        let wanted: Vec<_> = shown(&rules, &status.members).iter().map(|it| it.wanted).collect();
+        let wanted: Vec<_> =
+            shown(&rules, &status.members, false).iter().map(|it| it.wanted).collect();
         assert_eq!(wanted, [1, 0]);
         assert!(obstacle(&status.members[0]).is_some_and(|why| why.contains("undrain alpha")));
         let green = MemberRole { name: "green".to_owned(), epoch: 9, ending: true };
         status.members[0].role = Some(green);
-        assert_eq!(shown(&rules, &status.members)[0].has, 0, "alpha gives it up");
+        assert_eq!(shown(&rules, &status.members, false)[0].has, 0, "alpha gives it up");
     }
 
     #[test]

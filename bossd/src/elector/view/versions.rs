@@ -32,33 +32,11 @@ pub(super) fn versions(members: &[Member], is_frozen: bool) -> Option<String> {
     })
 }
 
-/// Returns which servers are too old to use the record in the store, if there is one.
-pub(super) fn without_store(members: &[Member]) -> Option<String> {
-    let tie = &members.iter().find(|member| member.store.is_some())?.name;
-    let is_old = |member: &&Member| member.voter && member.version.as_deref() == Some(FIRST);
-    let old: Vec<_> = members.iter().filter(is_old).map(|member| member.name.as_str()).collect();
-    (!old.is_empty()).then(|| {
-        let old = old.join(", ");
-        format!("{old} cannot be boss by the vote of {tie}: upgrade bossd {FIRST} there")
-    })
-}
-
 #[cfg(test)]
 mod tests {
-    use control::model::{Status, StoreStatus};
+    use control::model::Status;
 
     use super::*;
-
-    #[test]
-    fn a_server_of_the_first_release_cannot_use_a_store() {
-        let golden = include_str!("../../../../control/tests/status.json");
-        let mut status: Status = serde_json::from_str(golden).expect("the golden document");
-        status.members[0].version = Some(FIRST.to_owned());
-        assert_eq!(without_store(&status.members), None);
-        status.members[2].store = Some(StoreStatus::default());
-        let note = without_store(&status.members).expect("alpha is old");
-        assert!(note.starts_with("alpha cannot be boss by the vote of gamma: upgrade"), "{note}");
-    }
 
     #[test]
     fn different_versions_are_noted_with_the_members_that_run_them() {

@@ -120,7 +120,7 @@ fn switch_over(site: &Site, boss: &Acting, host: usize) -> Acting {
 pub(crate) fn told(said: &str) -> Vec<String> {
     let lines = said.lines().filter_map(|line| line.strip_prefix("    "));
     let told: Vec<_> = lines.map(str::to_owned).collect();
-    assert!(told.len() >= 4 && told[0].contains(" drain --wait"), "{said}");
+    assert!(told.len() >= 6 && told[1].contains(" drain --wait"), "{said}");
     told
 }
 

@@ -144,5 +144,16 @@ mod tests {
         let (state, beta) = (state(&["alpha", "beta", "tie"]), NodeId::new("beta"));
         let unprepared = super::super::unprepared(&state.members, &NodeId::new("alpha"), |_| None);
         assert_eq!(unprepared, [(&beta, false)]);
+        let forgotten = state.members.iter().map(|(name, member)| {
+            let mut member = member.clone();
+            if member.address.is_store() {
+                member.address =
+                    super::super::parse_address(super::super::NO_SERVER).expect("valid");
+            }
+            (name.clone(), member)
+        });
+        let forgotten = Members::new(forgotten).expect("valid");
+        let unprepared = super::super::unprepared(&forgotten, &NodeId::new("alpha"), |_| None);
+        assert_eq!(unprepared, [(&beta, false)], "the first release has led");
     }
 }

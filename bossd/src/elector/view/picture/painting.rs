@@ -18,7 +18,7 @@ use crate::elector::peers::LinkStatus;
 use crate::elector::peers::health::{Health, HealthAlarm};
 use crate::elector::peers::presence::MOST_TROUBLES;
 use crate::elector::view::chronicle::cause;
-use crate::elector::view::versions::{versions, without_store};
+use crate::elector::view::versions::versions;
 use crate::elector::view::votes::about_number;
 use crate::elector::view::{posture, roles};
 use crate::hooks::target::is_target;
@@ -51,7 +51,7 @@ impl Background {
         let connected = members.iter().filter(|member| member.votes_now()).count();
         // A shadow has no tasks and no hooks, so it gets no role.
         let rules: &[RoleRule] = if self.config.node.shadow { &[] } else { &state.policy.roles };
-        let shared_out = roles::shown(rules, &members);
+        let shared_out = roles::shown(rules, &members, state.paused.is_some());
         let (follows, detached) = self.following(&state.members);
         let mut status = Status {
             cluster: self.config.cluster.name.clone(),
@@ -73,7 +73,6 @@ impl Background {
             // The posture has the advice for two voters.
             notes: versions(&members, state.member_changes == MemberChanges::Frozen)
                 .into_iter()
-                .chain(without_store(&members))
                 .chain(about_number(count(voters)).filter(|_| voters > 2))
                 .chain(self.member_log.new_disks(clock::wall_s(), &members))
                 .chain(follows)

@@ -8,6 +8,8 @@ use election::Span;
 use crate::clock::utc;
 use crate::config::LONGEST_LEASE;
 use crate::elector::view::store_status::{lease_for, of};
+use crate::elector::view::versions::FIRST;
+use crate::state::document::NO_SERVER;
 
 /// Returns why the node that answers cannot use the store. The other members receive this too,
 /// because a store that only one server reaches may be missing when it is needed.
@@ -74,6 +76,26 @@ pub(super) fn in_use(status: &Status, found: &mut Vec<(Level, String)>) {
         let text = format!("{node} leads by its promise in {tie}, because {why}");
         found.push((Degraded, text));
     }
+}
+
+/// Returns that a server is too old to use the store, or that such a server has led and dropped the
+/// address.
+pub(super) fn of_first_release(status: &Status) -> Option<(Level, String)> {
+    if let Some(Member { name, .. }) = status.members.iter().find(|it| it.address == NO_SERVER) {
+        let text = format!(
+            "{name} was a record in a store, and bossd {FIRST} has dropped its address as leader: \
+             upgrade all servers, run `bossctl member remove {name}`, and then `bossctl apply`"
+        );
+        return Some((Degraded, text));
+    }
+    let tie = &of(status)?.0.name;
+    let is_old = |member: &&Member| member.voter && member.version.as_deref() == Some(FIRST);
+    let old = &status.members.iter().find(is_old)?.name;
+    let text = format!(
+        "{old} cannot be boss by the vote of {tie}, and drops its address if it leads: upgrade bossd \
+         {FIRST} there"
+    );
+    Some((Degraded, text))
 }
 
 /// Returns that the first write after the loss of the other server could take too long: it must be
@@ -150,6 +172,16 @@ mod tests {
 
     fn promise(to: &str) -> StorePromise {
         StorePromise { to: to.to_owned(), renewed_ms: 2_000, left_ms: 8_000 }
+    }
+
+    #[test]
+    fn a_server_of_the_first_release_cannot_use_a_store_and_drops_its_address() {
+        let mut status = status(StoreStatus::default());
+        assert_eq!(of_first_release(&status), None);
+        status.members[0].version = Some(FIRST.to_owned());
+        assert!(reasons(&status).contains("alpha cannot be boss by the vote of gamma"));
+        (status.members[2].store, status.members[2].address) = (None, NO_SERVER.to_owned());
+        assert!(reasons(&status).contains("`bossctl member remove gamma`"), "{}", reasons(&status));
     }
 
     #[test]
