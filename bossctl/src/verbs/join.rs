@@ -106,8 +106,9 @@ fn told(outcome: &Outcome) -> String {
                 let node = identity.node();
                 let _ = writeln!(
                     text,
-                    "An operator has set this address. To change it, run `bossctl member set-address \
-                     {node} {wanted}` on a member."
+                    "The cluster had this address for it already. To change it, run `bossctl member \
+                     set-address {node} {wanted}` on a member, and set listen = \"{wanted}\" in [node] of \
+                     node.toml here."
                 );
             }
             if *kind == Kind::Voter {

@@ -50,7 +50,8 @@ pub fn commands(picture: &Picture, asked: &Apply) -> Result<Vec<ClusterCommand>,
     if !stuck.is_empty() {
         let text = if stuck.iter().all(|key| config::is_of_members(key)) {
             format!(
-                "{file} also differs in {}: nothing was published. To change the members too, run \
+                "{file} also differs in {}: nothing was published. If the file is out of date, take \
+                 the members from cluster.toml in the state directory. To change the members too, run \
                  \"bossctl apply\" on a terminal, or confirm the changes with --yes; see MEMBERS \
                  AND ADDRESSES in bossd(8)",
                 stuck.join(", ")

@@ -88,6 +88,10 @@ pub(in crate::elector) fn taken(picture: &Picture, node: &str) -> String {
     let is_away = snapshot.peers.iter().any(|it| it.node.as_str() == node && !it.connected);
     let remedy = if !gives_votes_back(snapshot) {
         format!("first run `bossctl member remove {node}`")
+    } else if is_away && snapshot.leader.is_none() {
+        "the cluster needs a leader for that: see `bossctl status`, and \"A lost majority\" in \
+         boss-runbook(7)"
+            .to_owned()
     } else if is_away {
         let me = &snapshot.me;
         format!(

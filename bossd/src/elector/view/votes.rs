@@ -20,7 +20,7 @@ pub(super) fn advice(status: &Status) -> Option<String> {
                 observer.map(|it| format!(", or run `bossctl member set-kind {} voter`", it.name));
             return Some(format!(
                 "one server and a record survive no loss: add a second server, with `bossctl token \
-                 create --voter`{}",
+                 create --for NAME --voter`{}",
                 or.unwrap_or_default()
             ));
         }

@@ -103,8 +103,10 @@ fn a_member_that_only_the_asked_one_does_not_reach_keeps_its_place() {
     let (mut picture, gamma) = (picture(), NodeId::new("gamma"));
     let of = |picture: &Picture| check(picture, &token("alpha"), &request("alpha"), NOW);
     Arc::make_mut(&mut picture.snapshot.state).member_changes = MemberChanges::Automatic;
+    (picture.snapshot.leader, picture.snapshot.peers[0].connected) = (None, false);
+    let refusal = of(&picture).expect_err("no leader can report it");
+    assert!(refusal.text.contains("the cluster needs a leader"), "{refusal}");
     picture.snapshot.leader = Some(gamma.clone());
-    picture.snapshot.peers[0].connected = false;
     let refusal = of(&picture).expect_err("gamma has reported nothing yet");
     assert!(refusal.text.contains("the leader has not reported it as lost"), "{refusal}");
     let mut report = PresenceReport::default();
