@@ -7,6 +7,7 @@ use election::{Command, Epoch, Moment, Permit, Phase, Span};
 use tracing::{error, info};
 
 use crate::elector::driver::Driver;
+use crate::elector::view::picture::ExecutorLife;
 use crate::ipc::BETWEEN_ALIVE;
 use crate::{journal, sysexits};
 
@@ -85,7 +86,12 @@ impl Driver {
     pub(super) fn watch_executor(&mut self, now: Moment) {
         let is_silent =
             self.executor_watch.silence(now) > SILENCE && !self.background.executor_gone;
-        if let Some(ready) = self.background.set_executor_silent(is_silent) {
+        let life = match (is_silent, self.executor_watch.may_act()) {
+            (false, _) => ExecutorLife::Answers,
+            (true, false) => ExecutorLife::Silent,
+            (true, true) => ExecutorLife::SilentAndActing,
+        };
+        if let Some(ready) = self.background.set_executor_life(life) {
             if is_silent {
                 error!(
                     message_id = journal::EXECUTOR_HANGS,
@@ -97,7 +103,6 @@ impl Driver {
             let _ = self.node.handle_command(now, 0, Command::SetReady(ready.is_ok()));
             self.pictured = None;
         }
-        self.background.is_frozen_acting = is_silent && self.executor_watch.may_act();
         let is_over = is_silent && self.executor_watch.is_harmless(now);
         let leads = matches!(self.node.phase(), Phase::Promoting | Phase::Boss | Phase::Demoting);
         if is_over && leads {

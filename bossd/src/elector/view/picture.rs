@@ -12,7 +12,7 @@ mod presences;
 mod readiness;
 mod virtual_addresses;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, OnceLock};
 
 use control::history::History;
@@ -23,6 +23,7 @@ use election::{ClusterId, Members, Moment, Node, NodeId, Snapshot, Span, Timing}
 use rustls_pki_types::UnixTime;
 use tracing::warn;
 
+pub use self::readiness::ExecutorLife;
 use super::chronicle::{Chronicle, Sight};
 use super::copy_on_write::CopyOnWrite;
 use super::member_log::MemberLog;
@@ -150,10 +151,9 @@ pub struct Background {
     timing: Timing,
     /// The executor has ended.
     pub(in crate::elector) executor_gone: bool,
-    /// The executor stands still.
-    executor_silent: bool,
-    /// It stands still, and its effects may be active.
-    pub(in crate::elector) is_frozen_acting: bool,
+    executor_life: ExecutorLife,
+    /// The members that have founded another cluster since they were connected.
+    second_clusters: BTreeSet<String>,
     /// The executor's alarm.
     pub(in crate::elector) alarm: Option<String>,
     /// Why a lost peer could not be confirmed to be off.
@@ -197,8 +197,8 @@ impl Background {
         Self {
             room: Ok(()),
             awake: Ok(()),
-            executor_silent: false,
-            is_frozen_acting: false,
+            executor_life: ExecutorLife::Answers,
+            second_clusters: BTreeSet::new(),
             timing: config.cluster.state.timing,
             file: prepare::canonical(start)
                 .unwrap_or_else(|_| config.cluster.canonical.clone())

@@ -210,7 +210,8 @@ impl Transitions {
         }
         let until = now.plus(self.config.cluster.state.timing.fence);
         let tasks = EndingTasks::Running;
-        self.role.ending = Some(EndingRole { epoch: last.unwrap_or_default(), until, right: None, tasks });
+        self.role.ending =
+            Some(EndingRole { epoch: last.unwrap_or_default(), until, right: None, tasks });
         let survivors = self.tasks.worker.survivors_of_roles().clone();
         left.count_among(&survivors);
         let outcomes = self.outcomes.clone();

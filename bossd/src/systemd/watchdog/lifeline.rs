@@ -109,7 +109,11 @@ impl FreezeLimit {
     /// The limit for a node that is not boss and has a role or gives one up. Its right lasts until then,
     /// and has this fence window. After that, each turn postpones the kill, as during a demote. A kill ends
     /// the tasks even after a failed demote.
-    pub(super) fn of_role(now: Moment, machine: &Executor, role: Option<(Moment, Span)>) -> Option<Self> {
+    pub(super) fn of_role(
+        now: Moment,
+        machine: &Executor,
+        role: Option<(Moment, Span)>,
+    ) -> Option<Self> {
         let (until, fence) = role.filter(|_| machine.is_idle() || machine.is_stuck())?;
         let slack = HooksConfig::freeze_slack(fence);
         Some(if until.over_when_either(now) {
@@ -182,7 +186,8 @@ mod tests {
         let nothing = Marker::Missing;
         let idle = Executor::start(at(0), nothing, None, FENCE, Span::ZERO, GRACEFUL);
         let slack = HooksConfig::freeze_slack(FENCE);
-        let limit = |from: Moment, turn| Some(FreezeLimit { end: from.plus(slack), turn: Some(turn) });
+        let limit =
+            |from: Moment, turn| Some(FreezeLimit { end: from.plus(slack), turn: Some(turn) });
         assert_eq!(FreezeLimit::of_role(at(620), &idle, role), limit(at(1_000), at(1_000)));
         let turn = at(1_100).plus(slack.part(TURNS));
         assert_eq!(FreezeLimit::of_role(at(1_100), &idle, role), limit(at(1_100), turn));

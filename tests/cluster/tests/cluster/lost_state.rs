@@ -3,13 +3,13 @@
 use std::fs;
 use std::path::PathBuf;
 
-use control::model::{Member, Status};
+use control::model::{Level, Member, Status};
 use harness::{Bed, Seen, until};
 
 use crate::hooks_under_fire::ctl;
 use crate::remedies::edit;
 use crate::state_directory::wipe;
-use crate::steps::{all_say, quick, renewals, stop_all};
+use crate::steps::{all_say, quick, renewals, stop_all, whole};
 use crate::three;
 
 /// Returns the path of the copy of the cluster's settings on a node, once it is there.
@@ -52,6 +52,40 @@ fn a_voter_with_a_new_disk_and_an_old_file_gets_its_vote_back() {
     }
     bed.agree_on(&boss);
     assert_eq!(bed.judge(Some(&boss)).len(), 1, "no failover");
+}
+
+#[test]
+fn the_members_are_unsafe_while_one_from_a_backup_runs_a_cluster_of_its_own() {
+    let mut bed = Bed::start(&three());
+    let boss = whole(&mut bed);
+    let restored = (boss.index + 1) % 3;
+    let (name, file) = (bed.node(restored).name.clone(), bed.node(restored).config());
+    let copy = copy(&bed, restored);
+    let start_with = |bed: &mut Bed, text: &str| {
+        stop(bed, restored);
+        remove_state(bed, restored);
+        fs::remove_file(&copy).and_then(|()| fs::write(&file, text)).expect("ours");
+        bed.start_node(restored).expect("started");
+    };
+    // The backup is from a time when it was the only member, and its network comes late.
+    let present = fs::read_to_string(&file).expect("a file");
+    let mut sections = present.split("[[member]]");
+    let general = sections.next().expect("its beginning");
+    let own = sections.find(|it| it.contains(&format!("\"{name}\""))).expect("a member");
+    bed.set_isolated(restored, true);
+    start_with(&mut bed, &format!("{general}[[member]]{own}"));
+    bed.until("its own cluster", |seen| {
+        seen[restored].status()?.boss.as_ref().filter(|it| it.node == name).map(drop)
+    });
+    bed.set_isolated(restored, false);
+    bed.until("the alarm", |seen| {
+        let posture = &seen[boss.index].status()?.posture;
+        let is_it = |reason: &String| reason.contains(&format!("stop bossd on {name} now"));
+        (posture.level == Level::Unsafe && posture.reasons.iter().any(is_it)).then_some(())
+    });
+    until("the copy of its own cluster", || copy.exists().then_some(()));
+    start_with(&mut bed, &present);
+    all_say(&mut bed, "SAFE", |status| status.posture.level == Level::Safe);
 }
 
 #[test]

@@ -83,6 +83,12 @@ impl Background {
     pub fn connected(&mut self, member: &NodeId) {
         self.healths.is_back(member, clock::now());
         self.presences.connected(member);
+        self.second_clusters.remove(member.as_str());
+    }
+
+    /// Handles the news that a member has founded another cluster.
+    pub fn found_second_cluster(&mut self, member: &NodeId) {
+        self.second_clusters.insert(member.to_string());
     }
 
     /// Handles the last message of a member that stops in order.

@@ -4,6 +4,15 @@ use election::Timing;
 
 use super::Background;
 
+/// Whether the executor stands still.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ExecutorLife {
+    Answers,
+    Silent,
+    /// It is silent, and its effects may be active.
+    SilentAndActing,
+}
+
 impl Background {
     /// Sets whether the hooks can run. Returns whether the node is ready.
     pub fn set_hooks(&mut self, ready: Result<(), String>) -> Result<(), String> {
@@ -29,14 +38,14 @@ impl Background {
     }
 
     /// Sets whether the executor stands still. Returns whether the node is ready, if that is news.
-    pub fn set_executor_silent(&mut self, is_silent: bool) -> Option<Result<(), String>> {
-        let before = std::mem::replace(&mut self.executor_silent, is_silent);
-        (before != is_silent).then(|| self.readiness())
+    pub fn set_executor_life(&mut self, life: ExecutorLife) -> Option<Result<(), String>> {
+        let before = std::mem::replace(&mut self.executor_life, life);
+        (before != life).then(|| self.readiness())
     }
 
     /// Returns whether the hooks can run, or why not.
     pub(super) fn runs_hooks(&self) -> Result<(), String> {
-        if self.executor_silent {
+        if self.executor_life != ExecutorLife::Answers {
             let why = "the main process of bossd does not respond: see why (ps -l), or kill it \
                        and start bossd again";
             return Err(why.to_owned());

@@ -5,9 +5,17 @@ use election::{Moment, NodeId, Phase, Snapshot};
 
 use crate::config::is_of_members;
 use crate::elector::peers::LinkStatus;
-use crate::elector::view::picture::Background;
+use crate::elector::view::picture::{Background, ExecutorLife};
 use crate::elector::view::store_status;
 use crate::ipc::Part;
+
+/// Returns the alarm about a member that has founded a cluster of its own (M8).
+fn second_cluster(member: &str) -> String {
+    format!(
+        "{member} has started a second cluster with a new state directory, and may be boss there: stop \
+         bossd on {member} now. Then see \"Replacing a server\" in bossd(8)"
+    )
+}
 
 impl Background {
     pub(super) fn alarms(
@@ -20,7 +28,9 @@ impl Background {
         let stuck = "the demote failed: the job may still be active there. If you end it by hand, say \
                      so there with `bossd --clean-up --by-hand`";
         // Only without the timer of the kernel.
-        let is_frozen = self.is_frozen_acting && snapshot.phase == Phase::Fencing && !snapshot.stuck;
+        let is_frozen = self.executor_life == ExecutorLife::SilentAndActing
+            && snapshot.phase == Phase::Fencing
+            && !snapshot.stuck;
         let frozen = "the main process of bossd stands still and has not demoted: the job may still be \
                       active there. Kill that process";
         let not_renewed = self.not_renewed.as_ref();
@@ -56,11 +66,17 @@ impl Background {
             // The alarm about an invalid message follows below.
             let refusal =
                 link.refusal.as_ref().filter(|_| link.cut_off.is_none() && members.has_vote(me));
-            let refusal =
-                refusal.map(|why| format!("{} runs, but is not connected; {why}", link.peer));
-            refusal.or_else(|| self.presences.gap(now, leader?, link))
+            let peer = &link.peer;
+            let text = match refusal {
+                Some(_) if self.second_clusters.contains(peer) => {
+                    return Some((Unsafe, second_cluster(peer)));
+                }
+                Some(why) => format!("{peer} runs, but is not connected; {why}"),
+                None => self.presences.gap(now, leader?, link)?,
+            };
+            Some((Degraded, text))
         });
-        let told = told.chain(gaps.map(|text| (Degraded, text)));
+        let told = told.chain(gaps);
         let named = |(level, text)| model::Alarm { level, text: format!("{me}: {text}") };
         let mut alarms: Vec<_> = told.map(named).collect();
         for link in links {
