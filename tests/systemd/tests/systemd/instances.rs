@@ -100,9 +100,9 @@ END
     // An upgrade prints the commands to restart each instance, and they work.
     let machine = site.machine(next);
     let told = told(&machine.done(UPGRADE));
-    assert_eq!(told.len(), 8, "{told:?}");
+    assert_eq!(told.len(), 12, "{told:?}");
     let of_web = told.iter().filter(|line| line.starts_with("bossctl -i web ")).count();
-    assert_eq!(of_web, 3, "{told:?}");
+    assert_eq!(of_web, 4, "{told:?}");
     follow(machine, &told);
     for unit in ["bossd.service", "bossd@web.service"] {
         let program = machine.done(&format!(
