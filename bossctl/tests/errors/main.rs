@@ -78,6 +78,8 @@ fn daemon(table: &mut Table) {
     table.note("ClientError::Silent", "status", code, &format!("bossctl: {failure}"));
     drop(listener);
     table.answered("ClientError::Closed", "status", Vec::new(), 75);
+    let unknown = b"{\"error\":\"org.varlink.service.MethodNotFound\",\"parameters\":{}}\0";
+    table.answered("ClientError::TooOld", "task list", unknown.to_vec(), 69);
     table.answered("ClientError::NotUnderstood", "status", b"{\"parameters\":{}}\0".to_vec(), 69);
     table.answered("ClientError::NotUnderstood", "status", b"HTTP/1.1 400 Bad\0".to_vec(), 69);
 }

@@ -97,7 +97,8 @@ END
     assert_eq!(machine.property("bossd.service", "NRestarts"), "0");
     site.agree_on(&second);
 
-    // An upgrade prints the commands to restart each instance, and they work.
+    // An upgrade prints the commands to restart each instance, and they work. They wait for SAFE.
+    site.machine(web).done(&format!("{ASK} undrain"));
     let machine = site.machine(next);
     let told = told(&machine.done(UPGRADE));
     assert_eq!(told.len(), 12, "{told:?}");
