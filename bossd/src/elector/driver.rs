@@ -375,7 +375,7 @@ impl Driver {
                 self.handle_unlisted(name, address);
             }
             PeerEvent::Removed { by, state } => self.handle_removed(&by, state),
-            // The peer layer has logged this. Status shows it as the link's last error.
+            // The peer layer has logged this. Status shows it as the link's refusal.
             PeerEvent::Refused { .. } => self.pictured = None,
         }
     }

@@ -236,17 +236,15 @@ impl Driver {
         if let Some(incarnation) = known {
             envelope.incarnation = incarnation;
             self.node.handle_message(clock::now(), &envelope);
-            self.notice_second_cluster(&envelope.from, incarnation);
+            self.notice_second_cluster(&envelope.from);
         }
     }
 
-    /// M8: a member that has told this node that it is none may have founded another cluster. That is so
-    /// if it has another incarnation there, and this node goes on as a member with a leader.
-    fn notice_second_cluster(&mut self, member: &NodeId, theirs: election::Incarnation) {
+    /// M8: a member that has told this node that it is none leads or follows another cluster, if this node
+    /// goes on as a member with a leader.
+    fn notice_second_cluster(&mut self, member: &NodeId) {
         let Snapshot { me, state, leader, .. } = self.node.snapshot(clock::now());
-        let ours = state.members.find(member).and_then(|member| member.incarnation);
-        let goes_on = leader.is_some() && state.members.find(&me).is_some();
-        if goes_on && ours.is_some_and(|ours| ours != theirs) {
+        if leader.is_some() && state.members.find(&me).is_some() {
             self.background.found_second_cluster(member);
             self.pictured = None;
         }

@@ -78,10 +78,11 @@ fn the_members_are_unsafe_while_one_from_a_backup_runs_a_cluster_of_its_own() {
         seen[restored].status()?.boss.as_ref().filter(|it| it.node == name).map(drop)
     });
     bed.set_isolated(restored, false);
-    bed.until("the alarm", |seen| {
+    bed.until("the alarm, and no word against the third member", |seen| {
         let posture = &seen[boss.index].status()?.posture;
-        let is_it = |reason: &String| reason.contains(&format!("stop bossd on {name} now"));
-        (posture.level == Level::Unsafe && posture.reasons.iter().any(is_it)).then_some(())
+        let has = |words: &str| posture.reasons.iter().any(|reason| reason.contains(words));
+        let is_right = has(&format!("stop bossd on {name} now")) && !has("could take over");
+        (posture.level == Level::Unsafe && is_right && !has("is not a member")).then_some(())
     });
     until("the copy of its own cluster", || copy.exists().then_some(()));
     start_with(&mut bed, &present);

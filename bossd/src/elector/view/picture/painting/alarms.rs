@@ -9,11 +9,11 @@ use crate::elector::view::picture::{Background, ExecutorLife};
 use crate::elector::view::store_status;
 use crate::ipc::Part;
 
-/// Returns the alarm about a member that has founded a cluster of its own (M8).
+/// Returns the alarm about a member that runs a cluster of its own (M8).
 fn second_cluster(member: &str) -> String {
     format!(
-        "{member} has started a second cluster with a new state directory, and may be boss there: stop \
-         bossd on {member} now. Then see \"Replacing a server\" in bossd(8)"
+        "{member} runs a second cluster, and may be boss there: stop bossd on {member} now. Then \
+         see \"Replacing a server\" in bossd(8)"
     )
 }
 
@@ -66,20 +66,20 @@ impl Background {
             // The alarm about an invalid message follows below.
             let refusal =
                 link.refusal.as_ref().filter(|_| link.cut_off.is_none() && members.has_vote(me));
-            let peer = &link.peer;
-            let text = match refusal {
-                Some(_) if self.second_clusters.contains(peer) => {
-                    return Some((Unsafe, second_cluster(peer)));
-                }
-                Some(why) => format!("{peer} runs, but is not connected; {why}"),
-                None => self.presences.gap(now, leader?, link)?,
-            };
-            Some((Degraded, text))
+            let refusal = refusal.filter(|_| !self.second_clusters.contains(&link.peer));
+            let refusal =
+                refusal.map(|why| format!("{} runs, but is not connected; {why}", link.peer));
+            refusal.or_else(|| self.presences.gap(now, leader?, link))
         });
-        let told = told.chain(gaps);
+        let told = told.chain(gaps.map(|text| (Degraded, text)));
         let named = |(level, text)| model::Alarm { level, text: format!("{me}: {text}") };
         let mut alarms: Vec<_> = told.map(named).collect();
         for link in links {
+            // It does not begin with this node's name, because this node can still become boss.
+            let is_refused = link.refusal.is_some() && members.has_vote(me);
+            if is_refused && self.second_clusters.contains(&link.peer) {
+                alarms.push(model::Alarm { level: Unsafe, text: second_cluster(&link.peer) });
+            }
             if let Some(what) = &link.cut_off {
                 let peer = &link.peer;
                 let text = format!(
