@@ -1,4 +1,4 @@
-//! The example for cron jobs, with its files in a temporary directory.
+//! The examples for cron jobs and a mount, with their files in a temporary directory.
 
 use std::fs;
 use std::io::{BufRead, BufReader, Read};
@@ -34,4 +34,30 @@ fn a_cron_job_runs_only_on_the_boss_and_an_urgent_demote_kills_it_with_its_child
     assert_eq!(text, "started\n");
     assert!(!job.wait().unwrap().success());
     assert_eq!(says(), b"");
+}
+
+#[test]
+fn an_urgent_demote_unmounts_although_a_process_holds_much_memory_and_a_file() {
+    let home = tempfile::tempdir().unwrap();
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../etc/examples/30-mount.disabled");
+    let target = home.path().join("shared");
+    let text = fs::read_to_string(path).unwrap().replace("/srv/shared", target.to_str().unwrap());
+    fs::write(home.path().join("hook"), text).unwrap();
+    // A killed process frees its memory before it closes its files.
+    let script = r"
+        mkdir shared && mount -t tmpfs none shared && mkfifo full || exit 2
+        dd if=/dev/zero of=full bs=512M count=1 9>shared/open &
+        exec 3<full && head -c 1 <&3 >/dev/null
+        BOSS_URGENT=0 sh hook demote 2>/dev/null && exit 3
+        BOSS_URGENT=1 sh hook demote 2>/dev/null || exit 4
+        ! mountpoint -q shared";
+    let alone = |script: &str| {
+        let mut unshare = Command::new("unshare");
+        unshare.args(["--map-root-user", "--mount", "--pid", "--fork", "--mount-proc"]);
+        unshare.args(["sh", "-c", script]).current_dir(home.path()).status().unwrap().code()
+    };
+    if alone("true") != Some(0) {
+        return println!("SKIPPED the example for a mount: no mount of its own");
+    }
+    assert_eq!(alone(script), Some(0));
 }

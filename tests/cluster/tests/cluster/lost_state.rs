@@ -2,8 +2,10 @@
 
 use std::fs;
 use std::path::PathBuf;
+use std::process::Command;
 
 use control::model::{Level, Member, Status};
+use harness::observers::without;
 use harness::{Bed, Seen, until};
 
 use crate::hooks_under_fire::ctl;
@@ -26,6 +28,16 @@ fn stop(bed: &mut Bed, index: usize) {
 
 fn remove_state(bed: &Bed, index: usize) {
     fs::remove_dir_all(bed.node(index).dir.join("state")).expect("ours");
+}
+
+/// Waits until a node is UNSAFE because of this member, and blames no other one.
+fn names_second_cluster(bed: &mut Bed, index: usize, member: &str) {
+    bed.until("the alarm, and no word against the third member", |seen| {
+        let posture = &seen[index].status()?.posture;
+        let has = |words: &str| posture.reasons.iter().any(|reason| reason.contains(words));
+        let is_right = has(&format!("stop bossd on {member} now")) && !has("could take over");
+        (posture.level == Level::Unsafe && is_right && !has("is not a member")).then_some(())
+    });
 }
 
 #[test]
@@ -78,15 +90,52 @@ fn the_members_are_unsafe_while_one_from_a_backup_runs_a_cluster_of_its_own() {
         seen[restored].status()?.boss.as_ref().filter(|it| it.node == name).map(drop)
     });
     bed.set_isolated(restored, false);
-    bed.until("the alarm, and no word against the third member", |seen| {
-        let posture = &seen[boss.index].status()?.posture;
-        let has = |words: &str| posture.reasons.iter().any(|reason| reason.contains(words));
-        let is_right = has(&format!("stop bossd on {name} now")) && !has("could take over");
-        (posture.level == Level::Unsafe && is_right && !has("is not a member")).then_some(())
-    });
+    names_second_cluster(&mut bed, boss.index, &name);
     until("the copy of its own cluster", || copy.exists().then_some(()));
     start_with(&mut bed, &present);
     all_say(&mut bed, "SAFE", |status| status.posture.level == Level::Safe);
+}
+
+#[test]
+fn the_members_are_unsafe_while_the_founder_runs_with_the_state_of_its_time_alone() {
+    let mut bed = Bed::prepare(&three());
+    let files = [0, 1, 2].map(|index| bed.node(index).config());
+    let whole = fs::read_to_string(&files[0]).expect("a file");
+    let alone = without(&whole, &["beta", "gamma"]);
+    fs::write(&files[0], &alone).expect("ours");
+    bed.start_node(0).expect("started");
+    let first = bed.boss();
+    let (copy, dir) = (copy(&bed, 0), bed.node(0).dir.clone());
+    stop(&mut bed, 0);
+    let saved = Command::new("cp").args(["-a", "state", "backup"]).current_dir(&dir).status();
+    assert!(saved.expect("it runs").success());
+
+    fs::write(&files[0], whole).expect("ours");
+    bed.start_node(0).expect("started");
+    let second = bed.boss_after(&first);
+    for index in [1, 2] {
+        let (name, text) = (bed.node(index).name.clone(), fs::read_to_string(&files[index]));
+        let text = text.expect("a file");
+        let (before, own) = text.split_at(text.find(&format!("name = \"{name}\"")).expect("in it"));
+        let own = own.replacen("\"voter\"", "\"observer\"", 1);
+        fs::write(&files[index], format!("{before}{own}")).expect("ours");
+        let address = own.split("address = \"").nth(1).and_then(|it| it.split('"').next());
+        let add = ["member", "add", &name, address.expect("an address")];
+        until("a new member", || (ctl(&bed, 0, &add).0 == Some(0)).then_some(()));
+        bed.start_node(index).expect("started");
+        all_say(&mut bed, "it votes", |status| status.member(&name).is_some_and(Member::votes_now));
+    }
+
+    stop(&mut bed, 0);
+    let third = bed.boss_after(&second);
+    remove_state(&bed, 0);
+    fs::rename(dir.join("backup"), dir.join("state")).expect("ours");
+    fs::remove_file(copy).and_then(|()| fs::write(&files[0], alone)).expect("ours");
+    bed.set_isolated(0, true);
+    bed.start_node(0).expect("started");
+    bed.until("its own cluster", |seen| seen[0].status()?.boss.as_ref().map(drop));
+    bed.set_isolated(0, false);
+    names_second_cluster(&mut bed, third.index, "alpha");
 }
 
 #[test]

@@ -134,9 +134,17 @@ fn the_check_finds_a_store_that_only_the_cluster_lists() {
         let copy = fs::read_to_string(node.dir.join("tls/node.cluster")).ok()?;
         copy.contains("\"tie\"").then_some(())
     });
-    let mut command = std::process::Command::new(harness::bossd());
-    let output = command.arg("--check-store").arg(node.config()).output().expect("it runs");
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let check = |flag: &str| {
+        let mut command = std::process::Command::new(harness::bossd());
+        let output = command.arg(flag).arg(node.config()).output().expect("it runs");
+        (output.status.code(), String::from_utf8_lossy(&output.stderr).into_owned())
+    };
+    let (code, said) = check("--check-store");
+    assert_eq!(code, Some(0), "{said}");
+    // These would do for another kind of store.
+    with_credentials(&bed, "user = boss\npassword = secret\n");
+    let (code, said) = check("--check");
+    assert!(code == Some(78) && said.contains("store.key"), "{code:?}: {said}");
 }
 
 #[test]
