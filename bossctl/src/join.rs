@@ -18,6 +18,7 @@ use control::model::Kind;
 use control::token::Token;
 use rcgen::{CertificateParams, KeyPair};
 
+pub use address::foreign;
 pub use error::JoinError;
 
 use crate::bundle::Installed;

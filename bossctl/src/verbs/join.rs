@@ -110,6 +110,15 @@ fn told(outcome: &Outcome) -> String {
                      set-address {node} {wanted}` on a member, and set listen = \"{wanted}\" in [node] of \
                      node.toml here."
                 );
+            } else if let Some(ip) = join::foreign(&address) {
+                let node = identity.node();
+                let _ = writeln!(
+                    text,
+                    "This server does not have {ip}, so bossd cannot listen there. Behind NAT, set \
+                     listen in [node] of node.toml to the server's own address and port. If the address \
+                     is wrong, correct it in cluster.toml here, and run `bossctl member set-address \
+                     {node} ADDRESS:PORT` on a member."
+                );
             }
             if *kind == Kind::Voter {
                 let _ = writeln!(
