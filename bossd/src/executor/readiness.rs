@@ -302,7 +302,8 @@ impl HookCheckInput {
         let added = found.hooks.iter().find(|hook| !is_promoted(&hook.path))?;
         Some(format!(
             "{} is new since this node was promoted: it has started nothing, and the demote will not \
-             call it. Stop by hand what it would stop, and promote anew (bossctl resign)",
+             call it. Stop by hand what it would stop, and promote anew: `bossctl resign`, or a \
+             restart of bossd if no other server can be boss",
             added.path.display()
         ))
     }

@@ -142,6 +142,12 @@ pub(super) fn done(change: &MemberChange, before: &Members) -> (String, Option<S
             );
             (text, Some(format!("{MEMBER} remove {node}")))
         }
+        MemberChange::Remove { node }
+            if before.find(node).is_some_and(|was| was.address.to_string() == NO_SERVER) =>
+        {
+            // Only cluster.toml still has the address of this store.
+            (format!("{node} is no longer a member. To add it again, run `bossctl apply`"), None)
+        }
         MemberChange::Remove { node } => {
             let next = if before.find(node).is_some_and(|was| was.address.is_store()) {
                 "delete the record in the store"

@@ -67,6 +67,21 @@ fn each_change_says_what_comes_next_and_how_to_undo_it() {
 }
 
 #[test]
+fn the_removal_of_a_store_that_has_lost_its_address_names_no_server_and_no_undo() {
+    let (mut members, gamma) = (Vec::new(), NodeId::new("gamma"));
+    for (name, member) in snapshot().state.members.iter() {
+        let mut member = member.clone();
+        if *name == gamma {
+            member.address = parse_address(NO_SERVER).expect("valid");
+        }
+        members.push((name.clone(), member));
+    }
+    let before = Members::new(members).expect("valid");
+    let (text, undo) = done(&MemberChange::Remove { node: gamma }, &before);
+    assert!(text.ends_with("run `bossctl apply`") && undo.is_none(), "{text}: {undo:?}");
+}
+
+#[test]
 fn members_wait_for_the_upgrade_of_each_voter_by_name() {
     let mut leader = snapshot();
     assert_eq!(not_yet(&leader, |_| None), None, "only the leader decides");
