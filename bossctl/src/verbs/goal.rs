@@ -6,8 +6,8 @@ use control::model::{Boss, Kind, Level, Phase, Status};
 /// The status to wait for.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Goal {
-    /// The node is drained and not boss. `None` stands for the node that replies. If `after` is
-    /// set, a successor must also act as boss, under a later epoch than `after`.
+    /// The node is drained, is not boss, and has no role. `None` stands for the node that replies.
+    /// If `after` is set, a successor must also act as boss, under a later epoch than `after`.
     OutOfService { node: Option<String>, after: Option<u64> },
     /// The node acts as boss, under a later epoch than `after`.
     Boss { node: String, after: u64 },
@@ -71,10 +71,16 @@ impl Goal {
 }
 
 fn out_of_service(status: &Status, node: &str, after: Option<u64>) -> Result<String, String> {
-    let drained = status.member(node).is_some_and(|member| member.drained.is_some());
+    if status.boss.as_ref().is_some_and(|boss| boss.node == node) {
+        return Err(format!("{node} is still the boss"));
+    }
+    let drained = status.member(node).filter(|member| member.drained.is_some());
+    let member = drained.ok_or_else(|| format!("{node} is not drained"))?;
+    // The entry stays until the tasks of the role have ended (PROTOCOL.md, G6).
+    if let Some(role) = &member.role {
+        return Err(format!("{node} has not given up the role {} yet", role.name));
+    }
     match (&status.boss, after) {
-        (Some(boss), _) if boss.node == node => Err(format!("{node} is still the boss")),
-        _ if !drained => Err(format!("{node} is not drained")),
         (_, Some(after)) => acting_after(status, after)
             .map(|boss| format!("{node} is out of service; the boss is {}", boss.node))
             .ok_or_else(|| format!("{node} is out of service, but no successor has become boss")),
@@ -113,7 +119,7 @@ pub(super) fn step(status: &Status) -> String {
 
 #[cfg(test)]
 mod tests {
-    use control::model::Drained;
+    use control::model::{Drained, MemberRole};
 
     use super::*;
 
@@ -134,6 +140,7 @@ mod tests {
         assert!(goal.look(&status).is_err());
         status.members[0].drained = Some(Drained { reason: None, until_s: None });
         assert_eq!(goal.look(&status), missing("alpha is still the boss"));
+        status.members[0].role = None;
         let boss = status.boss.take();
         assert_eq!(
             goal.look(&status),
@@ -146,11 +153,16 @@ mod tests {
     }
 
     #[test]
-    fn a_drain_without_a_name_applies_to_the_answering_node() {
+    fn a_drain_without_a_name_waits_for_the_answering_node_and_its_role() {
         let goal = Goal::OutOfService { node: None, after: None };
         let mut status = alpha_is_boss();
         assert_eq!(goal.look(&status), missing("beta is not drained"));
         status.members[1].drained = Some(Drained { reason: None, until_s: None });
+        for ending in [false, true] {
+            status.members[1].role = Some(MemberRole { name: "red".to_owned(), epoch: 9, ending });
+            assert_eq!(goal.look(&status), missing("beta has not given up the role red yet"));
+        }
+        status.members[1].role = None;
         assert!(goal.look(&status).is_ok());
     }
 

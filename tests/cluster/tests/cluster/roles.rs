@@ -197,6 +197,21 @@ fn a_drained_member_gives_its_role_to_another_one_with_task_and_hooks() {
 }
 
 #[test]
+fn a_drain_waits_for_the_end_of_the_task_of_a_role() {
+    let mut bed = Bed::prepare(&plan());
+    let task = Task::of(&bed);
+    bed.start_all().expect("started");
+    let first = green(&mut bed, None);
+    let (other, name) = ((first + 1) % 3, bed.node(first).name.clone());
+    make_boss(&mut bed, other);
+    task.runs_on(&bed, first, 0);
+    // So no other member starts the task.
+    assert_eq!(ctl(&bed, other, &["pause"]).0, Some(0));
+    let (status, said) = ctl(&bed, other, &["drain", "--wait", &name]);
+    assert!(status == Some(0) && task.has_ended(), "{status:?}: {said}");
+}
+
+#[test]
 fn a_role_ends_by_itself_if_the_elector_stands_still_before_another_member_gets_it() {
     let mut bed = Bed::prepare(&plan());
     let task = Task::of(&bed);
