@@ -236,6 +236,8 @@ impl Node {
         // No other node can become boss while the cluster is paused.
         let may = !stay && self.phase == Phase::Boss && self.hard.state.paused.is_none();
         let best = self.better_successor(now).filter(|_| may && !self.awaits_result());
+        // H4: among nodes in fault, the preferred one may have the worse fault.
+        let best = best.filter(|best| self.unhealthy(best, now).is_none());
         let Mode::Leader(leader) = &mut self.standing else { return None };
         leader.better_since = match (best, leader.better_since.take()) {
             (Some(best), Some((node, since))) if best == node => Some((node, since)),

@@ -175,7 +175,12 @@ impl World {
             (member.kind == Kind::Voter).then_some(self.cluster.hosts[host].health)
         };
         let best = ranking_by_health(&state.members, &state.policy.prefer, health);
-        let may_stay = (state.stay || state.policy.failback == Failback::Never)
+        let is_well = |name: &&NodeId| {
+            let told = state.members.find(name).and_then(|member| health(name, member));
+            told.is_some_and(|told| told.condition == election::Condition::Healthy)
+        };
+        let fails_back = state.policy.failback != Failback::Never && best.iter().any(is_well);
+        let may_stay = (state.stay || !fails_back)
             && !self.has_to_hand_over(&here.name, &best, state);
         (may_stay || best.first() == Some(&&here.name)).then_some(boss)
     }

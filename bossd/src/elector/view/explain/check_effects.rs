@@ -42,16 +42,19 @@ impl ExplainedNode<'_> {
     /// Returns what follows from a check without a weight that fails.
     fn blocked(&self) -> (Option<bool>, &'static str) {
         let state = &self.snapshot.state;
-        let is_well = |name: &&election::NodeId| {
-            let member = self.status.member(name.as_str());
-            member.is_some_and(|it| it.connected && it.blocking_check().is_none())
-        };
-        let has_other = self.order().iter().any(is_well);
+        let others = self.order().into_iter().filter_map(|name| self.status.member(name.as_str()));
+        let well: Vec<_> = others.filter(|it| it.connected && it.blocking_check().is_none()).collect();
         match (self.acts(), state.policy.when_all_fail) {
             (true, _) if state.paused.is_some() => {
                 (None, "it stays the boss while the cluster is paused")
             }
-            (true, _) if has_other => (Some(false), "it hands over to a healthy node"),
+            (true, _) if well.iter().any(|it| it.held_off.is_none()) => {
+                (Some(false), "it hands over to a healthy node")
+            }
+            (true, _) if !well.is_empty() => (
+                None,
+                "it stays the boss until the hold-off of a healthy node ends; `bossctl clear` ends it",
+            ),
             (true, WhenAllFail::Keep) => {
                 (None, "it stays the boss, because no other node is healthy (when-all-fail = keep)")
             }

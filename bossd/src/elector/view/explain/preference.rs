@@ -56,7 +56,11 @@ impl ExplainedNode<'_> {
         if state.paused.is_some() && (by_weight || state.policy.failback != Failback::Never) {
             return (true, "a boss that acts stays while the cluster is paused".to_owned());
         }
-        if let Some(held_off) = first.held_off.as_ref().filter(|_| by_weight) {
+        if health(first).condition != Condition::Healthy {
+            return (true, "a boss hands over only to a healthy node".to_owned());
+        }
+        let fails_back = state.policy.failback != Failback::Never && !state.stay;
+        if let Some(held_off) = first.held_off.as_ref().filter(|_| by_weight || fails_back) {
             let left = Span::from_millis(held_off.left_ms);
             let text = format!("the first has just handed over itself, and takes over in {left}");
             return (true, text);

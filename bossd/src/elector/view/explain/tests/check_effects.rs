@@ -35,6 +35,29 @@ fn a_check_that_fails_is_the_reason_why_a_node_is_not_boss() {
     assert!(found.if_lost.contains("no other one is healthy"), "{}", found.if_lost);
 }
 
+/// Returns the limit of H6.
+fn limited() -> HeldOff {
+    let cause = "a check failed".to_owned();
+    HeldOff { left_ms: 34_000, failures: 1, cause, why: None, only_if_lost: true }
+}
+
+#[test]
+fn a_failback_waits_for_the_limit_and_for_the_health_of_the_first() {
+    let mut picture = all_well();
+    let failback = election::Failback::After(election::Span::from_secs(8));
+    Arc::make_mut(&mut picture.snapshot.state).policy.failback = failback;
+    picture.status_mut().members[1].effective_priority = Some(250);
+    let said = |picture: &Picture, holds, text| {
+        expect(&of(picture, "alpha"), About::Preference, "C1", Some(holds), text);
+    };
+    said(&picture, false, "(failback)");
+    picture.status_mut().members[1].held_off = Some(limited());
+    said(&picture, true, "takes over in 34");
+    failing(&mut picture, 0, None);
+    failing(&mut picture, 1, None);
+    said(&picture, true, "hands over only to a healthy node");
+}
+
 #[test]
 fn an_ill_boss_is_explained_with_what_keeps_it() {
     let mut picture = all_well();
@@ -43,6 +66,8 @@ fn an_ill_boss_is_explained_with_what_keeps_it() {
         expect(&of(picture, "alpha"), About::Eligibility, "H4", holds, text);
     };
     said(&picture, Some(false), "it hands over to a healthy node");
+    picture.status_mut().members[1].held_off = Some(limited());
+    said(&picture, None, "it stays the boss until the hold-off of a healthy node ends");
     failing(&mut picture, 1, None);
     said(&picture, None, "it stays the boss, because no other node is healthy");
     let paused = Paused { until: None, reason: String::new() };
@@ -78,14 +103,7 @@ fn weights_decide_only_against_a_boss_whose_own_checks_fail() {
     said(&picture, false, "it hands over, because its own checks put it below the first");
     let text = "its check haproxy fails: no process haproxy; that lowers its priority by 50";
     expect(&of(&picture, "alpha"), About::Preference, "H2", Some(false), text);
-    let held_off = HeldOff {
-        left_ms: 34_000,
-        failures: 1,
-        cause: "a check failed".to_owned(),
-        why: None,
-        only_if_lost: true,
-    };
-    picture.status_mut().members[1].held_off = Some(held_off);
+    picture.status_mut().members[1].held_off = Some(limited());
     said(&picture, true, "the first has just handed over itself, and takes over in 34");
     let found = of(&picture, "beta");
     expect(&found, About::Eligibility, "H6", Some(false), "only if the boss is lost");
