@@ -17,6 +17,8 @@ const HEALTHY: &str = "healthy";
 /// A leader may record a failure only when the next boss acts already: a member reports its checks at
 /// most twice a second, and the leader itself may have changed.
 const RECORDED_WITHIN_S: u64 = 5;
+/// How much the wall clocks of two members may differ if a failure is to explain a handover.
+const CLOCKS_DIFFER_S: u64 = 1;
 
 impl MemberLog {
     /// Returns the changes of the members' checks that are not recorded yet.
@@ -28,9 +30,9 @@ impl MemberLog {
             let latest = changes.find(|it| subject(it) == Some(name.as_str()));
             let fails =
                 latest.map_or_else(|| self.lasts(&member.name, &name), |it| it.event == ILL);
-            let (event, outcome) = match check.state {
-                CheckState::Failing if !fails => (ILL, outcome(check)),
-                CheckState::Ok if fails => (HEALTHY, "succeeds again".to_owned()),
+            let (at_s, event, outcome) = match check.state {
+                CheckState::Failing if !fails => (failed_at(check, at_s), ILL, outcome(check)),
+                CheckState::Ok if fails => (at_s, HEALTHY, "succeeds again".to_owned()),
                 CheckState::Failing | CheckState::Ok | CheckState::Waiting => return None,
             };
             let (member, event) = (member.name.clone(), event.to_owned());
@@ -80,7 +82,7 @@ impl MemberLog {
             self.changes.values().enumerate().filter(|(_, it)| it.member == member)
         {
             let Some(check) = subject(change) else { continue };
-            if change.event == ILL && change.at_s <= at_s.saturating_add(RECORDED_WITHIN_S) {
+            if change.event == ILL && change.at_s <= at_s.saturating_add(CLOCKS_DIFFER_S) {
                 failing.insert(check, (number, &change.text));
             } else if change.event == HEALTHY && change.at_s < at_s {
                 failing.remove(check);
@@ -88,6 +90,12 @@ impl MemberLog {
         }
         failing.into_values().max().map(|(_, text)| text.clone())
     }
+}
+
+/// Returns when a check has failed by the clock of its member, unless that is far from this one.
+fn failed_at(check: &Check, now_s: u64) -> u64 {
+    let is_near = (now_s.saturating_sub(RECORDED_WITHIN_S)..=now_s).contains(&check.since_s);
+    if is_near { check.since_s } else { now_s }
 }
 
 /// Returns the [`subject`] of the changes of a check.
@@ -196,14 +204,20 @@ mod tests {
         };
         let mut log = MemberLog::default();
         assert_eq!(failed(&log), None);
-        record(&mut log, 1, 1_002, CheckState::Failing);
+        let mut late = member("alpha", CheckState::Failing);
+        late.checks[0].since_s = 1_000;
+        for change in log.new_checks(1_004, &[late]) {
+            log.record(1, change);
+        }
         assert_eq!(failed(&log).as_deref(), Some(FAILS), "recorded by the next leader");
-        record(&mut log, 2, 1_003, CheckState::Ok);
+        record(&mut log, 2, 1_005, CheckState::Ok);
         assert_eq!(failed(&log).as_deref(), Some(FAILS), "it has succeeded only afterwards");
 
         let mut log = MemberLog::default();
         record(&mut log, 1, 900, CheckState::Failing);
         record(&mut log, 1, 950, CheckState::Ok);
         assert_eq!(failed(&log), None, "an operator has moved the boss");
+        record(&mut log, 2, 1_003, CheckState::Failing);
+        assert_eq!(failed(&log), None, "it has failed only afterwards");
     }
 }
