@@ -129,7 +129,7 @@ fn tell_all_fail(watches: &[Vec<WeightedTracker<'_>>], findings: &mut Findings) 
     let mut places = faults.map(|tracker| tracker.at.clone()).peekable();
     if places.peek().is_some() {
         let text = "While such a check fails on all servers, keepalived leaves the job to none of \
-                    them. boss leaves it to the preferred one, with the status UNSAFE. If only the \
+                    them. boss lets one of them have it, with the status UNSAFE. If only the \
                     leader of a database passes the check, write `when-all-fail = \"release\"` in \
                     the section [election].";
         findings.add(Kind::New, text, places);
@@ -189,7 +189,8 @@ fn too_small(
         let rest = if is_exact { format!("{top} - {loss}") } else { left(loss).to_string() };
         let text = format!(
             "If `{name}` fails on {server}, {rest} is {more} {rival}: the weight cannot move the \
-             address. Now a failure is a fault, and another server takes over."
+             address. Now a failure is a fault on each server: the boss hands over, and a backup \
+             does not take over from a boss that lives."
         );
         findings.add(Kind::New, text, places(watch.tracker));
         own_id(watch.tracker)
