@@ -357,6 +357,19 @@ pub struct HookFacts {
     pub members: Vec<String>,
 }
 
+impl HookFacts {
+    /// Takes from `newer` facts what changes without a transition: the names of the members, and the
+    /// address of the same boss. Returns whether anything has changed.
+    pub fn update_members(&mut self, newer: &Self) -> bool {
+        let has_moved =
+            self.current == newer.current && self.current_address != newer.current_address;
+        if has_moved {
+            self.current_address.clone_from(&newer.current_address);
+        }
+        has_moved | (std::mem::replace(&mut self.members, newer.members.clone()) != newer.members)
+    }
+}
+
 /// The id of a transition in log, hooks, history and both processes: node, epoch and event. Only
 /// `promote`, `demote`, `follow` and `stop` happen at most once for each epoch and node.
 pub fn transition_id(node: &str, epoch: u64, event: &str) -> String {

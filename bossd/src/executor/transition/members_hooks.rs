@@ -86,7 +86,7 @@ impl MembersHooks {
 impl Transitions {
     /// Stores the newest list. The first one is what the hooks know.
     pub(crate) fn set_members(&mut self, facts: HookFacts, members: Vec<ListedMember>) {
-        self.set_names(&facts.members);
+        self.update_members(&facts);
         if self.members.known.is_none() {
             self.members.known = Some(Knowledge::of(without_boss(&members)));
         } else {

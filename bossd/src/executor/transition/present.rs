@@ -18,13 +18,13 @@ impl Transitions {
         then.is_some() && now.is_some() && then != now && facts.epoch < self.facts.epoch
     }
 
-    /// Replaces the names of the members, also for the calls that wait.
-    pub(super) fn set_names(&mut self, names: &[String]) {
+    /// Replaces the names of the members and the address of the boss, also for the calls that wait.
+    pub(super) fn update_members(&mut self, newer: &HookFacts) {
         let waiting = self.follow.iter_mut().chain(self.missed.facts());
         for facts in waiting.chain([&mut self.facts]) {
-            facts.members = names.to_vec();
+            facts.update_members(newer);
         }
-        self.share_names(names);
+        self.share_members(newer);
     }
 
     /// Returns the facts without a boss if they name this node.

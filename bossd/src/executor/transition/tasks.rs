@@ -53,9 +53,9 @@ impl Transitions {
         self.expect_tasks();
     }
 
-    /// Tells the worker, and each later one, the names of the members for the next runs of its tasks.
-    pub(super) fn share_names(&self, names: &[String]) {
-        self.tasks.worker.send(ToWorker::Members(names.to_vec()));
+    /// Tells the worker, and each later one, the members for the next runs of its tasks.
+    pub(super) fn share_members(&self, newer: &HookFacts) {
+        self.tasks.worker.send(ToWorker::Members(Box::new(newer.clone())));
     }
 
     /// Remembers that tasks of the boss run, if there are any. A reload can add the first one.

@@ -64,11 +64,13 @@ impl WorkerOrders {
         let mut present = self.present.borrow_mut();
         match &message {
             ToWorker::Role { role, facts } => present.role = Some((*role, facts.clone())),
-            ToWorker::Members(names) => match &mut present.role {
-                Some((_, facts)) if facts.members != *names => facts.members.clone_from(names),
+            ToWorker::Members(newer) => {
+                let facts = present.role.as_mut().map(|(_, facts)| facts);
                 // An unstable link must not fill the queue.
-                _ => return present.to.is_some(),
-            },
+                if !facts.is_some_and(|facts| facts.update_members(newer)) {
+                    return present.to.is_some();
+                }
+            }
             ToWorker::SharedRole(role) => present.shared_role.clone_from(role),
             _ => {}
         }

@@ -27,8 +27,8 @@ pub enum ToWorker {
         /// For the environment of the tasks.
         facts: Box<HookFacts>,
     },
-    /// The names of all members, for the environment of the tasks.
-    Members(Vec<String>),
+    /// Newer facts about the members, for the environment of the tasks: [`HookFacts::update_members`].
+    Members(Box<HookFacts>),
     /// A demote has begun: end the tasks of the boss, and answer when they are gone.
     EndTasksOfBoss {
         /// Repeated in the answer.

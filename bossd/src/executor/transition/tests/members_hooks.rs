@@ -130,6 +130,23 @@ fn a_change_that_only_some_hooks_have_heard_is_taken_back() {
 }
 
 #[test]
+fn later_events_get_the_new_address_of_the_same_boss() {
+    run(async {
+        let mut queue = Queue::new(Bench::new());
+        queue.follow("beta");
+        while queue.next().await.is_some() {}
+        let mut after = |boss: &str, address: &str| {
+            let (current, current_address) = (Some(boss.to_owned()), Some(address.to_owned()));
+            let facts = HookFacts { current, current_address, ..queue.transitions.facts.clone() };
+            queue.transitions.set_members(facts, Vec::new());
+            queue.transitions.present_facts(None, String::new()).current_address
+        };
+        assert_eq!(after("beta", "192.0.2.9:1").as_deref(), Some("192.0.2.9:1"));
+        assert_eq!(after("gamma", "192.0.2.3:1").as_deref(), Some("192.0.2.9:1"), "until follow");
+    });
+}
+
+#[test]
 fn a_list_that_has_waited_for_a_demote_does_not_name_this_server_as_boss() {
     run(async {
         let bench = Bench::new();

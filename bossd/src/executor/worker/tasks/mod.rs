@@ -109,9 +109,9 @@ impl Work for Tasks {
                 shared.role.replace(Some((*role, HookFacts::clone(facts))));
                 shared.share_role();
             }
-            ToWorker::Members(names) => {
+            ToWorker::Members(newer) => {
                 if let Some((_, facts)) = &mut *shared.role.borrow_mut() {
-                    facts.members.clone_from(names);
+                    facts.update_members(newer);
                 }
             }
             ToWorker::EndTasksOfBoss { epoch, urgent } => {

@@ -18,6 +18,19 @@ struct Bed {
     told: UnboundedReceiver<FromWorker>,
 }
 
+fn facts() -> HookFacts {
+    HookFacts {
+        epoch: Some(7),
+        term: 7,
+        current: Some("alpha".to_owned()),
+        current_address: None,
+        previous: None,
+        reason: String::new(),
+        priority: 100,
+        members: vec!["alpha".to_owned()],
+    }
+}
+
 impl Bed {
     /// Starts with these sections. `@` stands for the test directory, which a program may write to.
     fn new(sections: &str) -> Self {
@@ -59,17 +72,7 @@ impl Bed {
     }
 
     fn set_role(&mut self, role: Role) {
-        let facts = HookFacts {
-            epoch: Some(7),
-            term: 7,
-            current: Some("alpha".to_owned()),
-            current_address: None,
-            previous: None,
-            reason: String::new(),
-            priority: 100,
-            members: vec!["alpha".to_owned()],
-        };
-        self.tasks.handle(&ToWorker::Role { role, facts: Box::new(facts) });
+        self.tasks.handle(&ToWorker::Role { role, facts: Box::new(facts()) });
     }
 
     fn set_own_role(&mut self, name: &str, epoch: u64) {
@@ -163,11 +166,14 @@ fn each_task_runs_in_its_role_and_only_those_of_the_boss_are_ended_like_hooks() 
 #[test]
 fn the_next_run_of_a_task_gets_the_present_members() {
     run(async {
-        let mut bed = Bed::new(&task("sync", "every = \"100ms\"", "echo $BOSS_MEMBERS >>@/log"));
+        let tells = "echo $BOSS_MEMBERS $BOSS_CURRENT_ADDRESS >>@/log";
+        let mut bed = Bed::new(&task("sync", "every = \"100ms\"", tells));
         bed.set_role(Role::Boss);
         bed.logged("alpha").await;
-        bed.tasks.handle(&ToWorker::Members(vec!["alpha".to_owned(), "beta".to_owned()]));
-        bed.logged("alpha beta").await;
+        let members = vec!["alpha".to_owned(), "beta".to_owned()];
+        let newer = HookFacts { members, current_address: Some("new:1".to_owned()), ..facts() };
+        bed.tasks.handle(&ToWorker::Members(Box::new(newer)));
+        bed.logged("alpha beta new:1").await;
     });
 }
 
