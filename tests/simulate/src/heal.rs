@@ -180,8 +180,8 @@ impl World {
             told.is_some_and(|told| told.condition == election::Condition::Healthy)
         };
         let fails_back = state.policy.failback != Failback::Never && best.iter().any(is_well);
-        let may_stay = (state.stay || !fails_back)
-            && !self.has_to_hand_over(&here.name, &best, state);
+        let may_stay =
+            (state.stay || !fails_back) && !self.has_to_hand_over(&here.name, &best, state);
         (may_stay || best.first() == Some(&&here.name)).then_some(boss)
     }
 

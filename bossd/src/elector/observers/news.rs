@@ -6,7 +6,8 @@ use std::sync::Arc;
 
 use control::model::{Level, Presence, Status};
 use election::{
-    Claim, ClusterId, Envelope, Message, Moment, NodeId, Phase, Snapshot, Span, Standing, Version,
+    Address, Claim, ClusterId, Envelope, Message, Moment, NodeId, Phase, Snapshot, Span, Standing,
+    Version,
 };
 
 use super::wire::{self, PassedOn, kind};
@@ -18,7 +19,8 @@ use crate::elector::view::picture::Picture;
 use crate::state::extensions::to_bytes;
 
 /// The shortest time between two cluster states, and between two reports about the members. A new boss
-/// is told at once, and so are other voters: the present ones may all be gone a moment later.
+/// is told at once. So are other voters and their addresses: a moment later, one of them may be the boss,
+/// or the present ones may all be gone.
 const BETWEEN_TWO: Span = Span::from_secs(1);
 /// The time between two signs of life.
 pub const ALIVE: Span = Span::from_secs(5);
@@ -75,7 +77,7 @@ pub struct Editor {
     at: Moment,
     state_at: Moment,
     /// The members with a vote in the last state.
-    voters: Vec<NodeId>,
+    voters: Vec<(NodeId, Address)>,
     presence_at: Moment,
     /// What was last told about the members, without the times.
     presence: Option<AbsencesAndAlarms>,
@@ -121,15 +123,18 @@ impl Editor {
 
         let version = snapshot.state.version;
         let known = self.last.state.as_ref().map(|(version, _)| *version);
-        let voters = || snapshot.state.members.voting();
+        let voters = || {
+            let voting = snapshot.state.members.iter().filter(|(_, member)| member.kind.votes());
+            voting.map(|(name, member)| (name.clone(), member.address.clone())).collect::<Vec<_>>()
+        };
         if let Some(heartbeat) = &heartbeat
             && known != Some(version)
             && !snapshot.state.is_unborn()
-            && (voters().ne(&self.voters) || self.state_at.plus(BETWEEN_TWO).over_when_either(now))
+            && (voters() != self.voters || self.state_at.plus(BETWEEN_TWO).over_when_either(now))
             && let Some(part) = part(&state(heartbeat, snapshot))
         {
             (self.last.state, self.state_at) = (Some((version, part)), now);
-            self.voters = voters().cloned().collect();
+            self.voters = voters();
             has_changed = true;
         }
 

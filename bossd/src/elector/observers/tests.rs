@@ -201,3 +201,23 @@ async fn an_observer_that_was_added_and_removed_as_a_member_loses_its_connection
     let refused = served.introduce("web-7").await.expect_err("it was removed").to_string();
     assert!(refused.starts_with("web-7 was removed from cluster web, so its"), "{refused}");
 }
+
+#[test]
+fn a_new_address_of_a_voter_is_told_at_once_because_it_may_be_the_next_boss() {
+    let (mut editor, now, first) = (super::news::Editor::default(), clock::now(), picture(7));
+    editor.edit(now, &first).expect("the first bulletin");
+    let mut with = |index, address: Option<election::Address>| {
+        let mut snapshot = first.snapshot.clone();
+        let state = Arc::make_mut(&mut snapshot.state);
+        state.version.index += index;
+        let members = state.members.iter().map(|(name, member)| {
+            let address = address.clone().filter(|_| name.as_str() == "beta");
+            let address = address.unwrap_or_else(|| member.address.clone());
+            (name.clone(), Member { address, ..member.clone() })
+        });
+        state.members = Members::new(members.collect::<Vec<_>>()).expect("valid");
+        editor.edit(now, &background(Ok(())).paint(now, snapshot, Vec::new()))
+    };
+    assert!(with(1, None).is_none(), "other changes wait for a second");
+    assert!(with(2, Some(election::Address::Ip(([192, 0, 2, 9], 26_770).into()))).is_some());
+}

@@ -14,6 +14,7 @@ use election::{
 
 use crate::config::with_observer;
 use crate::elector::observers::wire::{PassedOn, body, kind};
+use crate::elector::peers::presence::PresenceReport;
 use crate::elector::peers::wire::{self as members, FrameSender, decode_election, encode};
 use crate::elector::peers::{Frame, PeerEvent};
 use crate::state::SchemaError;
@@ -32,7 +33,16 @@ struct MemberNews {
     incarnation: u128,
     /// The last heartbeat of its leader, with the number of that news.
     leader: Option<(u64, Envelope)>,
+    /// Another member has known more of that leader, and this one has been silent since.
+    is_outdated: bool,
     presence: Option<Vec<u8>>,
+}
+
+impl MemberNews {
+    /// Returns the last heartbeat of its leader, unless that is outdated.
+    fn heartbeat(&self) -> Option<&(u64, Envelope)> {
+        self.leader.as_ref().filter(|_| !self.is_outdated)
+    }
 }
 
 #[derive(Debug)]
@@ -56,7 +66,7 @@ pub struct Merged {
     /// The number of the last heartbeat.
     beats: u64,
     role: Option<GivenRole>,
-    /// The highest epoch of a role of this node.
+    /// No role of this node has had a higher epoch.
     last: Epoch,
 }
 
@@ -70,7 +80,7 @@ impl Merged {
     ) -> Self {
         let role = state.roles.given.get(&me).filter(|role| role.incarnation == incarnation);
         let role = role.cloned();
-        let last = role.as_ref().map(|role| role.epoch).unwrap_or_default();
+        let last = state.roles.last;
         Self {
             me,
             incarnation,
@@ -115,7 +125,7 @@ impl Merged {
 
     /// Handles that a member has accepted this observer.
     pub fn attached(&mut self, member: &str, incarnation: u128) -> PeerEvent {
-        let source = MemberNews { incarnation, leader: None, presence: None };
+        let source = MemberNews { incarnation, leader: None, is_outdated: false, presence: None };
         self.sources.insert(member.to_owned(), source);
         self.is_listed = false;
         self.late.take_if(|late| is_lost(&late.1, member));
@@ -159,14 +169,21 @@ impl Merged {
         Ok(events)
     }
 
-    /// Lets the view of this member count if it knows a later leader than the present viewer: that one
-    /// may be cut off from the others, or removed. Only a member that has just spoken is chosen, because
-    /// one whose host is lost seems to know the leader for a while.
+    /// Lets the view of this member count if it knows a later leader than the present viewer, or if the
+    /// same leader has lost the viewer. That one may be dead, cut off from the others, or removed. Only a
+    /// member that has just spoken is chosen, because one whose host is lost seems to know the leader for
+    /// a while.
     fn better_view(&mut self, member: &str) -> Option<PeerEvent> {
-        let viewer = self.sources.get(self.viewer.as_ref()?)?;
-        let source = self.sources.get(member)?;
+        let name = self.viewer.as_ref().filter(|viewer| *viewer != member)?;
+        let (viewer, source) = (self.sources.get(name)?, self.sources.get(member)?);
         let term = |news: &MemberNews| news.leader.as_ref().map(|(_, leader)| leader.term);
-        let is_better = term(source) > term(viewer);
+        let has_lost_viewer = || {
+            let report = source.presence.as_deref().map(PresenceReport::of_body);
+            let absent = report.into_iter().flatten().flat_map(|report| report.absent);
+            absent.into_iter().any(|absence| absence.name == *name)
+        };
+        let is_better = term(source) > term(viewer)
+            || (term(source).is_some() && term(source) == term(viewer) && has_lost_viewer());
         let presence = source.presence.clone().filter(|_| is_better)?;
         let view = received(member, source.incarnation, members::kind::PRESENCE, presence);
         self.viewer = Some(member.to_owned());
@@ -177,11 +194,16 @@ impl Merged {
         self.news += 1;
         let (cluster, news) = (self.cluster, self.news);
         let Some(source) = self.sources.get_mut(member) else { return Ok(Vec::new()) };
+        source.is_outdated = false;
         match frame.kind {
             kind::LEADER => {
                 source.leader = Some((news, passed_on(&frame, members::kind::HEARTBEAT, cluster)?));
             }
-            kind::NO_LEADER => source.leader = None,
+            kind::NO_LEADER => {
+                if let Some(last) = source.leader.take() {
+                    self.outdate(member, &last);
+                }
+            }
             kind::STATE => {
                 let envelope = passed_on(&frame, members::kind::PUBLISH, cluster)?;
                 return Ok(self.adopt(envelope).into_iter().collect());
@@ -204,6 +226,17 @@ impl Merged {
             _ => {}
         }
         Ok(Vec::new())
+    }
+
+    /// Handles that a member has lost the leader of its `last` heartbeat. What another one has said before
+    /// must not bring back a boss that has ended, because the host of that one may be lost.
+    fn outdate(&mut self, member: &str, (number, last): &(u64, Envelope)) {
+        let has_led = last.from.as_str() == member;
+        for other in self.sources.values_mut() {
+            other.is_outdated |= other.leader.as_ref().is_some_and(|(earlier, theirs)| {
+                theirs.term <= last.term && (has_led || (earlier < number && theirs != last))
+            });
+        }
     }
 
     /// Returns the state of the leader with this node as an observer, if it is newer.
@@ -229,7 +262,7 @@ impl Merged {
     /// The message also tells who leads, so a member must still know that leader.
     pub fn again(&self, has: Version) -> Option<PeerEvent> {
         let published = self.published.as_ref().filter(|_| has < self.state.version)?;
-        let mut leaders = self.sources.values().filter_map(|source| source.leader.as_ref());
+        let mut leaders = self.sources.values().filter_map(MemberNews::heartbeat);
         leaders.any(|(_, leader)| leader.term == published.term).then(|| from_leader(published))
     }
 
@@ -250,7 +283,7 @@ impl Merged {
 
     /// Returns the next heartbeat of the leader, or `None` if no member knows one.
     pub fn beat(&mut self) -> Option<PeerEvent> {
-        let leaders = self.sources.values().filter_map(|source| source.leader.as_ref());
+        let leaders = self.sources.values().filter_map(MemberNews::heartbeat);
         let (_, envelope) = leaders.max_by_key(|(news, envelope)| (envelope.term, *news))?;
         let mut envelope = envelope.clone();
         self.beats += 1;

@@ -16,7 +16,7 @@ const WANTED: usize = 2;
 const HURRY: Span = Span::from_millis(250);
 /// Within this time an observer replaces one of two connections.
 const LEISURE: Span = Span::from_secs(5);
-/// A member that was lost is not tried again for this time. Another one is nearly always better.
+/// A member that was lost is not tried again for this time, if another one can replace it.
 const AFTER_LOSS: Span = Span::from_secs(10);
 /// The pause after the first attempt that failed. It doubles with each further one.
 const AFTER_FAILURE: Span = Span::from_secs(1);
@@ -189,6 +189,20 @@ impl Places {
         self.next = if has_worked { next } else { self.next.earliest(next) };
         if self.is_alone() {
             self.end_rests(now, next);
+        } else if self.links.len() < WANTED && self.free(now, self.order.len()).is_none() {
+            self.await_return(now.plus(AFTER_FAILURE).plus(within(AFTER_FAILURE, random)));
+        }
+    }
+
+    /// No other member can take the free place, as in a pair. So those that were lost or cannot be
+    /// reached are tried again `soon`: the loss of the remaining one would go unnoticed for many seconds.
+    fn await_return(&mut self, soon: Moment) {
+        for rest in self.rests.values_mut() {
+            let was_lost = rest.ending == Ending::Other && rest.failures == 0;
+            if was_lost || rest.ending == Ending::Unreachable {
+                rest.until = rest.until.earliest(soon);
+                self.next = self.next.earliest(soon);
+            }
         }
     }
 
@@ -370,6 +384,32 @@ mod tests {
         assert_eq!(places(&["beta", "delta"]).order[3..], ["delta"]);
         let silent = longest_pause(places(&["delta"]), 4_000);
         assert!(silent <= 17_000, "the silent ones keep the spare one waiting for {silent} ms");
+    }
+
+    #[test]
+    fn the_restarted_server_of_a_pair_is_used_again_within_seconds() {
+        for away_ms in (0..90_000).step_by(1_700) {
+            let mut places = Places::new("web-7", at(0));
+            places.set_voters(["alpha", "beta"], []);
+            for ms in [0, 5_000] {
+                let voter = places.due(at(ms), 0).expect("two connections");
+                places.attached(at(ms), &voter, 0);
+            }
+            let random = |ms: u64| (ms + away_ms) * 7_919_000_003;
+            places.ended(at(6_000), "beta", Ending::Other, random(6_000));
+            let (back_ms, mut attempts) = (6_000 + away_ms, 0);
+            let is_used = |ms: &u64| {
+                let is_tried = places.due(at(*ms), random(*ms)).is_some();
+                if is_tried && *ms < back_ms {
+                    attempts += 1;
+                    places.ended(at(*ms), "beta", Ending::Unreachable, random(*ms));
+                }
+                is_tried && *ms >= back_ms
+            };
+            let used_ms = (6_000..).step_by(100).find(is_used).expect("some time");
+            assert!(used_ms <= back_ms + 2_000, "away for {away_ms} ms, used at {used_ms} ms");
+            assert!(attempts <= away_ms / 1_000, "{attempts} attempts in {away_ms} ms");
+        }
     }
 
     #[test]

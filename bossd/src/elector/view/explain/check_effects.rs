@@ -43,7 +43,8 @@ impl ExplainedNode<'_> {
     fn blocked(&self) -> (Option<bool>, &'static str) {
         let state = &self.snapshot.state;
         let others = self.order().into_iter().filter_map(|name| self.status.member(name.as_str()));
-        let well: Vec<_> = others.filter(|it| it.connected && it.blocking_check().is_none()).collect();
+        let well: Vec<_> =
+            others.filter(|it| it.connected && it.blocking_check().is_none()).collect();
         match (self.acts(), state.policy.when_all_fail) {
             (true, _) if state.paused.is_some() => {
                 (None, "it stays the boss while the cluster is paused")

@@ -6,6 +6,7 @@ use election::{Address, Kind, Member, Members, Phase, RoleName, RoleRule, Term};
 
 use super::*;
 use crate::elector::observers::wire::frame;
+use crate::elector::peers::presence::Absence;
 use crate::elector::view::explain::tests::snapshot;
 
 const CLUSTER: ClusterId = ClusterId(7);
@@ -45,11 +46,15 @@ fn news(kind: u16, leader: &str, term: Term, message: Message) -> Frame {
 }
 
 fn leads(leader: &str, term: u64) -> Frame {
+    leads_in(Phase::Boss, leader, term)
+}
+
+fn leads_in(phase: Phase, leader: &str, term: u64) -> Frame {
     let message = Message::Heartbeat {
         seq: 0,
         version: Version::default(),
         promise: Span::from_millis(400),
-        phase: Phase::Boss,
+        phase,
         epoch: Some(Epoch(term)),
         permit: None,
     };
@@ -90,6 +95,59 @@ fn the_leader_of_the_highest_term_counts_and_is_heard_until_no_member_knows_one(
     assert_eq!(merged.beat(), None);
     let garbage = Frame::new(kind::LEADER, vec![1, 2, 3]);
     assert!(merged.hear("beta", garbage).is_err());
+}
+
+#[test]
+fn a_boss_that_has_ended_does_not_come_back_by_the_last_word_of_a_silent_member() {
+    let empty = |kind| Frame::new(kind, Vec::new());
+    // Beta has heard of the boss, and then alpha loses its leader.
+    let after = |leader: &str, last_of_alpha: Phase| {
+        let mut merged = merged();
+        merged.hear("beta", leads(leader, 5)).expect("valid");
+        merged.hear("alpha", leads_in(last_of_alpha, leader, 5)).expect("valid");
+        merged.hear("alpha", empty(kind::NO_LEADER)).expect("valid");
+        merged
+    };
+    assert_eq!(after("alpha", Phase::Boss).beat(), None, "the leader says so itself");
+    assert!(after("gamma", Phase::Boss).beat().is_some(), "alpha may be cut off");
+    let mut merged = after("gamma", Phase::Demoting);
+    assert_eq!(merged.beat(), None, "alpha has known more");
+    merged.hear("beta", empty(kind::ALIVE)).expect("valid");
+    assert!(merged.beat().is_some(), "beta would have said if anything had changed");
+
+    merged.hear("beta", leads("beta", 6)).expect("valid");
+    merged.hear("alpha", leads("alpha", 5)).expect("valid");
+    merged.hear("alpha", empty(kind::NO_LEADER)).expect("valid");
+    assert!(merged.beat().is_some(), "beta knows a later term");
+}
+
+#[test]
+fn a_member_that_the_leader_has_lost_does_not_say_who_is_there() {
+    let mut merged = merged();
+    let mut views = |member: &str, frame: Frame| merged.hear(member, frame).expect("valid").len();
+    let without = |name: &str| {
+        let absent = vec![Absence { name: name.to_owned(), left: false, for_ms: None }];
+        Frame::new(kind::PRESENCE, PresenceReport { absent, ..PresenceReport::default() }.to_body())
+    };
+    for (member, is_viewer) in [("alpha", 1), ("beta", 0)] {
+        assert_eq!(views(member, leads("gamma", 5)), 0);
+        assert_eq!(views(member, without("delta")), is_viewer);
+    }
+    assert_eq!(views("beta", without("alpha")), 1);
+    assert_eq!(views("alpha", Frame::new(kind::NO_LEADER, Vec::new())), 0);
+    assert_eq!(views("alpha", without("beta")), 0, "it is cut off");
+}
+
+#[test]
+fn the_epoch_of_a_role_grows_also_after_a_restart_without_a_role() {
+    let last = Epoch(state(1, |_| {}).version.term.0 + 3);
+    let on_disk = state(1, |state| state.roles.last = last);
+    let mut merged = Merged::new(me(), Incarnation(9), CLUSTER, on_disk);
+    merged.attached("alpha", 1);
+    let rest = RoleRule { name: RoleName::new("cache"), share: Share::Rest };
+    let next = state(2, |state| state.policy.roles = vec![rest]);
+    merged.hear("alpha", publishes(next)).expect("valid");
+    assert!(merged.role.is_some_and(|role| role.epoch > last));
 }
 
 #[test]
