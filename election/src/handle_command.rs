@@ -184,6 +184,7 @@ impl Node {
                 Command::Drain { node, until, reason, .. } => {
                     let drained = Drained { until, reason };
                     next.change().members.set_drained(&node, Some(drained));
+                    self.end_role_of(next, node);
                 }
                 Command::Undrain { node } => next.change().members.set_drained(&node, None),
                 Command::Pause { until, reason } => {

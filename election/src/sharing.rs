@@ -68,16 +68,31 @@ impl Node {
         }
     }
 
+    /// G3: marks the entry of a member in the version that drains it. The next sharing may be far away,
+    /// and a leader would give permits until then.
+    pub(crate) fn end_role_of(&mut self, next: &mut Draft, node: NodeId) {
+        let lost = next.change().roles.end([node].into(), |_, _| false);
+        if !lost.is_empty() {
+            self.note(Note::RolesShared { given: Moves::new(), lost });
+        }
+    }
+
     /// Returns the sharing that the next version should have, or `None` if nothing changes.
     fn new_sharing(&self, state: &ClusterState, now: Moment) -> Option<Sharing> {
         let Mode::Leader(leader) = &self.standing else { return None };
         if !state.has_roles() || !self.may_share_roles(leader, state, now) {
             return None;
         }
-        let present = self.present_members(state, now);
         let mut roles = state.roles.clone();
-        let lost =
-            roles.end(surplus(state, &present), |node, entry| self.is_place_free(node, entry, now));
+        let is_free = |node: &NodeId, entry: &GivenRole| self.is_place_free(node, entry, now);
+        if leader.released {
+            // G3: no next leader may come, as after the drain of the last voter.
+            let drained = state.members.iter().filter(|(_, member)| member.drained.is_some());
+            let lost = roles.end(drained.map(|(name, _)| name.clone()).collect(), is_free);
+            return (roles != state.roles).then_some(Sharing { roles, given: Moves::new(), lost });
+        }
+        let present = self.present_members(state, now);
+        let lost = roles.end(surplus(state, &present), is_free);
         let given = if state.paused.is_none() {
             roles.give(&state.policy.roles, &present, leader.term)
         } else {
@@ -112,7 +127,7 @@ impl Node {
     /// another version would delay it.
     fn may_share_roles(&self, leader: &Leader, state: &ClusterState, now: Moment) -> bool {
         let has_sent = leader.sent.back().is_some_and(|heartbeat| heartbeat.sent == now);
-        if !has_sent || leader.released || leader.handover.is_some() {
+        if !has_sent || leader.handover.is_some() {
             return false;
         }
         let becomes_boss = self.phase == Phase::Waiting

@@ -66,6 +66,12 @@ impl Stage {
             }
             ["store", wants @ ..] => world.check_store(wants),
             ["acts", name, want] => is("role", world.role_of(name)?, want),
+            ["entry", name, want] => {
+                let snapshot = world.snapshot_of(name)?;
+                let entry = snapshot.state.roles.given.get(&snapshot.me);
+                let entry = entry.map(|it| if it.ending { "ending" } else { it.role.as_str() });
+                is("entry", entry.unwrap_or("none"), want)
+            }
             ["shared", sizes @ ..] => world.check_shared(sizes),
             ["moves", want] => is("moves", &world.moves().to_string(), want),
             ["begun", name, want] => is("begun", &world.begun(name)?.to_string(), want),
