@@ -74,7 +74,7 @@ impl Node {
         let votes = self.hard.state.members.has_vote(&env.from);
         let accepted = votes && self.accept_leader(now, env, promise);
         if accepted {
-            self.leader_phase = Some((env.from.clone(), phase, epoch));
+            self.leader_phase = Some((env.from.clone(), env.term, phase, epoch));
         }
         if let Some(permit) = permit.filter(|_| accepted) {
             self.accept_permit(now, env.term, permit);

@@ -130,8 +130,8 @@ pub struct Node {
     pub(crate) listed: Listed,
     pub(crate) retry_write_at: Option<Moment>,
     pub(crate) followed: Option<(NodeId, Epoch)>,
-    /// The sender, phase and epoch of the last accepted heartbeat.
-    pub(crate) leader_phase: Option<(NodeId, Phase, Option<Epoch>)>,
+    /// The sender, term, phase and epoch of the last accepted heartbeat.
+    pub(crate) leader_phase: Option<(NodeId, Term, Phase, Option<Epoch>)>,
     pub(crate) role: OwnRole,
     pub(crate) jitter: Jitter,
     pub(crate) sabotage: Sabotage,

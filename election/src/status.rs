@@ -49,6 +49,8 @@ pub struct Snapshot {
     pub boss: Option<(NodeId, Epoch)>,
     /// The leader that this node follows, its epoch and its phase, while its hooks may act.
     pub acting_leader: Option<(NodeId, Epoch, Phase)>,
+    /// This node has had a heartbeat of `leader` in this term. Until then it does not know its phase.
+    pub knows_leader_phase: bool,
     pub phase: Phase,
     pub term: Term,
     pub state: Arc<ClusterState>,
@@ -116,6 +118,9 @@ impl Node {
             leader: self.leader.clone(),
             boss: self.known_boss(now),
             acting_leader: self.acting_leader(now),
+            knows_leader_phase: self.leader_phase.as_ref().is_some_and(|(sender, term, ..)| {
+                self.leader.as_ref() == Some(sender) && *term == self.hard.term
+            }),
             phase: self.phase,
             term: self.hard.term,
             state: self.hard.state.clone(),
@@ -199,7 +204,7 @@ impl Node {
 
     /// Returns the leader while the promise to it runs and it reports a phase with a permit.
     fn acting_leader(&self, now: Moment) -> Option<(NodeId, Epoch, Phase)> {
-        let (leader, phase, epoch) = self.leader_phase.clone()?;
+        let (leader, _, phase, epoch) = self.leader_phase.clone()?;
         let follows = self.leader.as_ref() == Some(&leader) && self.promise.runs(now);
         Some((leader, epoch?, phase)).filter(|_| follows && phase.has_permit())
     }

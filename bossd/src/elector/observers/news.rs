@@ -195,8 +195,9 @@ fn encoded(frame: &Frame) -> Option<Arc<[u8]>> {
 fn leader(cluster: ClusterId, snapshot: &Snapshot) -> Option<Envelope> {
     let from = snapshot.leader.clone()?;
     let leads = snapshot.standing == Standing::Leader;
-    if !leads && snapshot.promise_left == Span::ZERO {
-        // It has been silent for too long.
+    if !leads && (snapshot.promise_left == Span::ZERO || !snapshot.knows_leader_phase) {
+        // It has been silent for too long, or has only sent its state so far. A guess at its phase would
+        // replace what the observers know from their other member.
         return None;
     }
     let incarnation = snapshot.state.members.find(&from)?.incarnation?;
@@ -256,6 +257,14 @@ fn presence(status: &Status) -> (AbsencesAndAlarms, PresenceReport) {
 mod tests {
     use super::*;
     use crate::elector::view::explain::tests::snapshot;
+
+    #[test]
+    fn a_follower_tells_of_its_leader_only_after_a_heartbeat() {
+        let mut snapshot = super::super::tests::picture(7).snapshot.clone();
+        assert!(leader(ClusterId(1), &snapshot).is_some());
+        (snapshot.boss, snapshot.acting_leader, snapshot.knows_leader_phase) = (None, None, false);
+        assert_eq!(leader(ClusterId(1), &snapshot), None);
+    }
 
     #[test]
     fn a_leader_tells_its_observers_that_it_promotes_or_demotes() {

@@ -36,7 +36,7 @@ struct Served {
 }
 
 /// The cluster as beta sees it, with alpha as the boss of this epoch.
-fn picture(epoch: u64) -> Arc<Picture> {
+pub(super) fn picture(epoch: u64) -> Arc<Picture> {
     picture_without(epoch, &["web-8"])
 }
 

@@ -164,26 +164,35 @@ impl Merged {
 
     /// Handles news of a member. If they are about the leader, a heartbeat is due.
     pub fn hear(&mut self, member: &str, frame: Frame) -> Result<Vec<PeerEvent>, SchemaError> {
+        let had_lost_viewer = frame.kind != kind::PRESENCE || self.has_lost_viewer(member);
         let mut events = self.take(member, frame)?;
-        events.extend(self.better_view(member));
+        let loses_viewer = !had_lost_viewer && self.has_lost_viewer(member);
+        events.extend(self.better_view(member, loses_viewer));
         Ok(events)
     }
 
-    /// Lets the view of this member count if it knows a later leader than the present viewer, or if the
-    /// same leader has lost the viewer. That one may be dead, cut off from the others, or removed. Only a
-    /// member that has just spoken is chosen, because one whose host is lost seems to know the leader for
-    /// a while.
-    fn better_view(&mut self, member: &str) -> Option<PeerEvent> {
-        let name = self.viewer.as_ref().filter(|viewer| *viewer != member)?;
+    /// Returns whether the last report of `member` says that it is not connected to `other`.
+    fn lacks(&self, member: &str, other: &str) -> bool {
+        let body = self.sources.get(member).and_then(|source| source.presence.as_deref());
+        let report = body.and_then(|body| PresenceReport::of_body(body).ok());
+        report.is_some_and(|report| report.absent.iter().any(|absence| absence.name == other))
+    }
+
+    fn has_lost_viewer(&self, member: &str) -> bool {
+        self.viewer.as_ref().is_some_and(|viewer| self.lacks(member, viewer))
+    }
+
+    /// Lets the view of this member count if it knows a later leader than the present viewer: that one
+    /// may be cut off from the others, or removed. The same holds if it `loses_viewer` just now, whose host
+    /// may be lost, unless the viewer has reported the cut too. Only a member that has just spoken is
+    /// chosen, because one whose host is lost seems to know the leader for a while.
+    fn better_view(&mut self, member: &str, loses_viewer: bool) -> Option<PeerEvent> {
+        let name = self.viewer.as_ref()?;
         let (viewer, source) = (self.sources.get(name)?, self.sources.get(member)?);
         let term = |news: &MemberNews| news.leader.as_ref().map(|(_, leader)| leader.term);
-        let has_lost_viewer = || {
-            let report = source.presence.as_deref().map(PresenceReport::of_body);
-            let absent = report.into_iter().flatten().flat_map(|report| report.absent);
-            absent.into_iter().any(|absence| absence.name == *name)
-        };
+        let has_same_leader = term(source).is_some() && term(source) == term(viewer);
         let is_better = term(source) > term(viewer)
-            || (term(source).is_some() && term(source) == term(viewer) && has_lost_viewer());
+            || (loses_viewer && has_same_leader && !self.lacks(name, member));
         let presence = source.presence.clone().filter(|_| is_better)?;
         let view = received(member, source.incarnation, members::kind::PRESENCE, presence);
         self.viewer = Some(member.to_owned());

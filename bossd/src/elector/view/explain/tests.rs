@@ -122,6 +122,7 @@ pub(crate) fn snapshot() -> Snapshot {
         leader: Some(alpha.clone()),
         boss: Some((alpha.clone(), Epoch(EPOCH))),
         acting_leader: None,
+        knows_leader_phase: true,
         phase: election::Phase::Idle,
         term: Term(EPOCH),
         state: Arc::new(state()),

@@ -122,7 +122,7 @@ fn a_boss_that_has_ended_does_not_come_back_by_the_last_word_of_a_silent_member(
 }
 
 #[test]
-fn a_member_that_the_leader_has_lost_does_not_say_who_is_there() {
+fn a_member_that_the_other_one_has_lost_does_not_say_who_is_there() {
     let mut merged = merged();
     let mut views = |member: &str, frame: Frame| merged.hear(member, frame).expect("valid").len();
     let without = |name: &str| {
@@ -134,6 +134,11 @@ fn a_member_that_the_leader_has_lost_does_not_say_who_is_there() {
         assert_eq!(views(member, without("delta")), is_viewer);
     }
     assert_eq!(views("beta", without("alpha")), 1);
+    // Only the link between the two is cut.
+    assert_eq!(views("alpha", without("beta")), 0, "each has lost the other");
+    assert_eq!(views("beta", without("delta")), 1);
+    assert_eq!(views("alpha", Frame::new(kind::ALIVE, Vec::new())), 0, "its report is older");
+    assert_eq!(views("alpha", without("delta")), 0);
     assert_eq!(views("alpha", Frame::new(kind::NO_LEADER, Vec::new())), 0);
     assert_eq!(views("alpha", without("beta")), 0, "it is cut off");
 }
