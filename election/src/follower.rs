@@ -199,6 +199,10 @@ impl Node {
         self.judge_interrupted_campaign(now);
         self.adopt_term(env.term);
         self.standing = Mode::Follower;
+        if !self.promise.runs(now) {
+            // The leader may have gone on meanwhile, and only a heartbeat tells its phase.
+            self.leader_phase = None;
+        }
         let promise = promise.min(crate::timing::LONGEST_PROMISE);
         if self.hard.promise_hiwater < promise {
             // The longest promise is on disk before it is made, because a restart waits for it

@@ -49,7 +49,7 @@ pub struct Snapshot {
     pub boss: Option<(NodeId, Epoch)>,
     /// The leader that this node follows, its epoch and its phase, while its hooks may act.
     pub acting_leader: Option<(NodeId, Epoch, Phase)>,
-    /// This node has had a heartbeat of `leader` in this term. Until then it does not know its phase.
+    /// This node has had a heartbeat of `leader` in this term, and since its last silence.
     pub knows_leader_phase: bool,
     pub phase: Phase,
     pub term: Term,
