@@ -85,6 +85,7 @@ fn a_drained_boss_is_waited_for_until_a_successor_acts_if_there_can_be_one() {
     let drained = |boss: Option<&str>| {
         let status = status_with(|status| {
             status["members"][0]["drained"] = json!({ "reason": null, "until_s": null });
+            status["members"][0]["role"] = json!(null);
             match boss {
                 Some(boss) => {
                     status["boss"]["node"] = boss.into();
