@@ -190,19 +190,22 @@ impl Places {
         if self.is_alone() {
             self.end_rests(now, next);
         } else if self.links.len() < WANTED && self.free(now, self.order.len()).is_none() {
-            self.await_return(now.plus(AFTER_FAILURE).plus(within(AFTER_FAILURE, random)));
+            self.await_return(voter, now.plus(AFTER_FAILURE).plus(within(AFTER_FAILURE, random)));
         }
     }
 
-    /// No other member can take the free place, as in a pair. So those that were lost or cannot be
-    /// reached are tried again `soon`: the loss of the remaining one would go unnoticed for many seconds.
-    fn await_return(&mut self, soon: Moment) {
-        for rest in self.rests.values_mut() {
+    /// No other member can take the free place, as in a pair. So one that was lost or cannot be
+    /// reached is tried again `soon`: the loss of the remaining one would go unnoticed for many seconds.
+    /// The one that has `ended` just now comes last.
+    fn await_return(&mut self, ended: &str, soon: Moment) {
+        let waiting = self.rests.iter_mut().filter(|(voter, rest)| {
             let was_lost = rest.ending == Ending::Other && rest.failures == 0;
-            if was_lost || rest.ending == Ending::Unreachable {
-                rest.until = rest.until.earliest(soon);
-                self.next = self.next.earliest(soon);
-            }
+            !self.links.contains_key(*voter) && (was_lost || rest.ending == Ending::Unreachable)
+        });
+        let first = waiting.min_by_key(|(voter, rest)| (*voter == ended, rest.until.boot));
+        if let Some((_, rest)) = first {
+            rest.until = rest.until.earliest(soon);
+            self.next = self.next.earliest(soon);
         }
     }
 
@@ -384,6 +387,16 @@ mod tests {
         assert_eq!(places(&["beta", "delta"]).order[3..], ["delta"]);
         let silent = longest_pause(places(&["delta"]), 4_000);
         assert!(silent <= 17_000, "the silent ones keep the spare one waiting for {silent} ms");
+    }
+
+    #[test]
+    fn a_member_that_was_lost_earlier_is_tried_before_the_one_that_is_lost_now() {
+        let (mut places, order) = attached();
+        places.ended(at(6_000), &order[1], Ending::Other, 0);
+        assert_eq!(places.due(at(6_000), 0), Some(order[2].clone()));
+        places.attached(at(6_000), &order[2], 0);
+        places.ended(at(7_000), &order[0], Ending::Other, 0);
+        assert_eq!(places.due(at(8_000), 0), Some(order[1].clone()));
     }
 
     #[test]
