@@ -18,6 +18,15 @@ use crate::quorum::VoteTally;
 use crate::ready::{Act, Reason};
 use crate::role::RolePermit;
 
+/// What the last accepted heartbeat has said about its sender.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub(crate) struct LeaderPhase {
+    pub(crate) leader: NodeId,
+    pub(crate) term: Term,
+    pub(crate) phase: Phase,
+    pub(crate) epoch: Option<Epoch>,
+}
+
 /// This node's attempts at an election.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub(crate) struct Campaign {
@@ -74,7 +83,8 @@ impl Node {
         let votes = self.hard.state.members.has_vote(&env.from);
         let accepted = votes && self.accept_leader(now, env, promise);
         if accepted {
-            self.leader_phase = Some((env.from.clone(), env.term, phase, epoch));
+            self.leader_phase =
+                Some(LeaderPhase { leader: env.from.clone(), term: env.term, phase, epoch });
         }
         if let Some(permit) = permit.filter(|_| accepted) {
             self.accept_permit(now, env.term, permit);

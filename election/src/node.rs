@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::boss::Phase;
 use crate::candidate::{Candidate, PreCandidate};
 use crate::executor_reports::ExecutorView;
-use crate::follower::Campaign;
+use crate::follower::{Campaign, LeaderPhase};
 use crate::handover::Trial;
 use crate::hard_state::HardState;
 use crate::hearing::Listed;
@@ -130,8 +130,7 @@ pub struct Node {
     pub(crate) listed: Listed,
     pub(crate) retry_write_at: Option<Moment>,
     pub(crate) followed: Option<(NodeId, Epoch)>,
-    /// The sender, term, phase and epoch of the last accepted heartbeat.
-    pub(crate) leader_phase: Option<(NodeId, Term, Phase, Option<Epoch>)>,
+    pub(crate) leader_phase: Option<LeaderPhase>,
     pub(crate) role: OwnRole,
     pub(crate) jitter: Jitter,
     pub(crate) sabotage: Sabotage,

@@ -7,6 +7,7 @@ use crate::boss::{Phase, Wait};
 use crate::cluster_state::ClusterState;
 use crate::eligibility::Ineligible;
 use crate::fence_window::FenceWindow;
+use crate::follower::LeaderPhase;
 use crate::id::{Epoch, Incarnation, NodeId, Term};
 use crate::members::Kind;
 use crate::message::Facts;
@@ -118,8 +119,8 @@ impl Node {
             leader: self.leader.clone(),
             boss: self.known_boss(now),
             acting_leader: self.acting_leader(now),
-            knows_leader_phase: self.leader_phase.as_ref().is_some_and(|(sender, term, ..)| {
-                self.leader.as_ref() == Some(sender) && *term == self.hard.term
+            knows_leader_phase: self.leader_phase.as_ref().is_some_and(|told| {
+                self.leader.as_ref() == Some(&told.leader) && told.term == self.hard.term
             }),
             phase: self.phase,
             term: self.hard.term,
@@ -204,7 +205,7 @@ impl Node {
 
     /// Returns the leader while the promise to it runs and it reports a phase with a permit.
     fn acting_leader(&self, now: Moment) -> Option<(NodeId, Epoch, Phase)> {
-        let (leader, _, phase, epoch) = self.leader_phase.clone()?;
+        let LeaderPhase { leader, phase, epoch, .. } = self.leader_phase.clone()?;
         let follows = self.leader.as_ref() == Some(&leader) && self.promise.runs(now);
         Some((leader, epoch?, phase)).filter(|_| follows && phase.has_permit())
     }
