@@ -25,7 +25,10 @@ impl ExplainedNode<'_> {
             self.snapshot.state.policy.prefer.iter().map(|criterion| criterion.name()).collect();
         let by = if criteria.is_empty() { "name".to_owned() } else { criteria.join(", ") };
         if place == 0 {
-            let text = format!("it is the first in the order of preference ({by})");
+            let mut text = format!("it is the first in the order of preference ({by})");
+            if let Some(boss) = self.other_boss(&order) {
+                text = format!("{text}; {} is boss: {}", boss.name(), boss.stays(self.member).1);
+            }
             return Some(ground(About::Preference, "C1", Some(true), text));
         }
         let first = self.status.member(order[0].as_str())?;
@@ -41,6 +44,13 @@ impl ExplainedNode<'_> {
         } else {
             ground(About::Preference, "C1", Some(false), text)
         })
+    }
+
+    /// Returns the boss if it is another node in `order`.
+    fn other_boss(&self, order: &[&NodeId]) -> Option<Self> {
+        let members = order.iter().filter_map(|name| self.status.member(name.as_str()));
+        let mut nodes = members.map(|member| Self { member, ..*self });
+        nodes.find(|node| node.acts() && node.name() != self.name())
     }
 
     /// Returns whether the boss stays although `first` is preferred, and why.

@@ -51,6 +51,7 @@ fn a_failback_waits_for_the_limit_and_for_the_health_of_the_first() {
         expect(&of(picture, "alpha"), About::Preference, "C1", Some(holds), text);
     };
     said(&picture, false, "(failback)");
+    expect(&of(&picture, "beta"), About::Preference, "C1", Some(true), "(failback)");
     picture.status_mut().members[1].held_off = Some(limited());
     said(&picture, true, "takes over in 34");
     failing(&mut picture, 0, None);
