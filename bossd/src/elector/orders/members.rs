@@ -137,8 +137,8 @@ pub(super) fn done(change: &MemberChange, before: &Members) -> (String, Option<S
                 ),
             };
             let text = format!(
-                "{node} is a member: {kind}. Next, install its certificate and a cluster.toml in \
-                 which it is an observer on {node}, and start or restart bossd there"
+                "{node} is a member: {kind}. Next, {node} needs a cluster.toml that lists it as an \
+                 observer, and a certificate if it has none yet. Then start or restart bossd there"
             );
             (text, Some(format!("{MEMBER} remove {node}")))
         }

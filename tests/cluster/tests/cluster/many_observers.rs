@@ -95,7 +95,11 @@ fn observers_that_are_not_members_follow_the_cluster_and_move_when_their_voter_d
 
     // Messages come from members only.
     let (sender, text) = ((boss.index + 1) % VOTERS, "backup at noon");
-    bed.client(sender).say(&Say { text: text.to_owned() }).expect("sent");
+    until("the sender knows all observers", || {
+        ctl(&bed, sender, &["status"]).1.contains("and 4 attached observers\n").then_some(())
+    });
+    let done = bed.client(sender).say(&Say { text: text.to_owned() }).expect("sent");
+    assert!(done.text.ends_with("pass it on to 4 attached observers"), "{}", done.text);
     told(&bed, &format!("message {}: {text}", bed.node(sender).name));
     let (code, said) = ctl(&bed, VOTERS, &["say", "hello"]);
     assert!(code != Some(0) && said.contains("web-1 only follows the cluster"), "{said}");

@@ -32,7 +32,16 @@ impl Connection {
         let (reply, answer) = oneshot::channel();
         let request = Request::Say(SayRequest { text, reply });
         let late = "no answer in time; the message may have been sent: look into the log first";
-        let outcome = self.ask(request, answer, late).await?;
+        let mut outcome = self.ask(request, answer, late).await?;
+        // Counting them is no work for the election thread.
+        let picture = self.shared.pictures.borrow().clone();
+        if let (Ok(done), count @ 1..) = (&mut outcome, picture.status().observers.attached) {
+            let plural = if count == 1 { "" } else { "s" };
+            done.text = format!(
+                "{}; the voters pass it on to {count} attached observer{plural}",
+                done.text
+            );
+        }
         Ok(self.logged("a message", outcome))
     }
 
