@@ -9,7 +9,7 @@ mod files;
 mod pin;
 
 use std::fmt::Write as _;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 
 use control::identity::{Identity, NameOf, check_name};
@@ -18,7 +18,6 @@ use control::model::Kind;
 use control::token::Token;
 use rcgen::{CertificateParams, KeyPair};
 
-pub use address::foreign;
 pub use error::JoinError;
 
 use crate::bundle::Installed;
@@ -58,6 +57,8 @@ pub enum Outcome {
         keeps_config: bool,
         /// The wanted address, if an operator has set another one.
         wanted: Option<String>,
+        /// The IP address in `address`, if this server does not have it.
+        lacking: Option<IpAddr>,
     },
 }
 
@@ -95,7 +96,8 @@ pub fn join(wish: &Wish<'_>) -> Result<Outcome, JoinError> {
         .map_err(|why| JoinError::Answer { to: addresses[0], why: why.to_owned() })?;
     let installed = place.install(&key, joined, keeps_config, &own_sections(wish))?;
     let wanted = Some(own).filter(|own| *own != address);
-    Ok(Outcome::Now { identity, kind, address, installed, keeps_config, wanted })
+    let lacking = control::host::lacking(&address);
+    Ok(Outcome::Now { identity, kind, address, installed, keeps_config, wanted, lacking })
 }
 
 fn own_address(given: Option<&str>, member: SocketAddr, port: u16) -> String {

@@ -21,6 +21,7 @@ pub mod comparison;
 pub mod explanation;
 pub mod history;
 pub mod hooks;
+pub mod host;
 pub mod identity;
 pub mod interface;
 pub mod joining;

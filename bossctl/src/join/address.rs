@@ -1,6 +1,5 @@
 //! The address of a member as an operator gives it, with or without a port.
 
-use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr, ToSocketAddrs, UdpSocket};
 
 use control::joining::DEFAULT_PORT;
@@ -38,14 +37,6 @@ pub(super) fn own_towards(to: SocketAddr) -> Option<IpAddr> {
     Some(socket.local_addr().ok()?.ip())
 }
 
-/// Returns the IP address in `address` if this server does not have it. A name is not looked up, because
-/// it may resolve differently here than on the members.
-pub fn foreign(address: &str) -> Option<IpAddr> {
-    let ip = address.parse::<SocketAddr>().ok()?.ip();
-    let error = UdpSocket::bind((ip, 0)).err()?;
-    (error.kind() == ErrorKind::AddrNotAvailable).then_some(ip)
-}
-
 /// The number of addresses that are tried.
 const MOST: usize = 4;
 
@@ -67,12 +58,5 @@ mod tests {
             assert_eq!(with_port(given, DEFAULT_PORT), whole);
         }
         assert!(look_up("10.0.0.1:x").is_err());
-    }
-
-    #[test]
-    fn only_an_ip_address_that_this_server_lacks_is_foreign() {
-        assert_eq!(foreign("203.0.113.9:26770"), Some([203, 0, 113, 9].into()));
-        assert_eq!(foreign("127.0.0.1:26770"), None);
-        assert_eq!(foreign("delta.example.net:26770"), None);
     }
 }

@@ -90,7 +90,7 @@ fn told(outcome: &Outcome) -> String {
                  cluster or is only attached to it, add it on a member: `bossctl member add {node} ADDRESS`."
             );
         }
-        Outcome::Now { identity, kind, address, installed, wanted, .. } => {
+        Outcome::Now { identity, kind, address, installed, wanted, lacking, .. } => {
             let becomes = match kind {
                 Kind::Observer => "an observer",
                 Kind::Voter => "an observer, and a voter as soon as it has caught up",
@@ -110,7 +110,7 @@ fn told(outcome: &Outcome) -> String {
                      set-address {node} {wanted}` on a member, and set listen = \"{wanted}\" in [node] of \
                      node.toml here."
                 );
-            } else if let Some(ip) = join::foreign(&address) {
+            } else if let Some(ip) = lacking {
                 let node = identity.node();
                 let _ = writeln!(
                     text,
@@ -129,4 +129,31 @@ fn told(outcome: &Outcome) -> String {
         }
     }
     text
+}
+
+#[cfg(test)]
+mod tests {
+    use control::identity::Identity;
+
+    use super::*;
+    use crate::bundle::Installed;
+
+    #[test]
+    fn a_server_that_lacks_its_address_is_told_how_to_correct_it() {
+        let text = |lacking| {
+            told(&Outcome::Now {
+                identity: Identity::new("web", "delta").expect("valid"),
+                kind: Kind::Observer,
+                address: "203.0.113.9:26770".to_owned(),
+                installed: Installed { files: Vec::new() },
+                keeps_config: false,
+                wanted: None,
+                lacking,
+            })
+        };
+        assert!(text(None).ends_with("reach it at 203.0.113.9:26770 (UDP).\n"));
+        let warned = text(Some([203, 0, 113, 9].into()));
+        assert!(warned.contains("does not have 203.0.113.9,"), "{warned}");
+        assert!(warned.contains("`bossctl member set-address delta ADDRESS:PORT`"), "{warned}");
+    }
 }

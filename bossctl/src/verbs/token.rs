@@ -45,7 +45,8 @@ fn create(socket: &Path, args: &args::TokenCreate) -> Result<Exit, Failure> {
         ClientError::NotUnderstood { why: "a reply without the authority".to_owned() }
     })?;
     let token = secret.for_authority(id).text();
-    answer(&render::created_token(&args.node, &token, &created))?;
+    let lacking = control::host::lacking(&created.address);
+    answer(&render::created_token(&args.node, &token, &created, lacking))?;
     Ok(Exit::Done)
 }
 

@@ -9,12 +9,12 @@ use std::fs;
 use std::net::{IpAddr, Ipv6Addr};
 use std::os::fd::{AsRawFd, OwnedFd};
 
+use control::host::ip_of;
 use election::{Moment, Span};
 use nix::ifaddrs::getifaddrs;
 use nix::libc;
 use nix::sys::socket::{
-    AddressFamily, MsgFlags, NetlinkAddr, SockFlag, SockProtocol, SockType, SockaddrStorage, bind,
-    recv, socket,
+    AddressFamily, MsgFlags, NetlinkAddr, SockFlag, SockProtocol, SockType, bind, recv, socket,
 };
 use tracing::{info, warn};
 
@@ -210,11 +210,6 @@ impl HostAddresses {
         };
         self.addresses.difference(&before.addresses).filter(stays).cloned().collect()
     }
-}
-
-pub(super) fn ip_of(address: &SockaddrStorage) -> Option<IpAddr> {
-    let v4 = address.as_sockaddr_in().map(|address| address.ip().into());
-    v4.or_else(|| address.as_sockaddr_in6().map(|address| address.ip().into()))
 }
 
 /// Parses `/proc/net/if_inet6`. Each line has address, index, length, scope, flags and interface.

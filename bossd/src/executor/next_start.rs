@@ -1,15 +1,12 @@
 //! Checks every few seconds whether bossd could start again with the configuration on the disk, so
 //! that the operator learns of a wrong edit before a restart fails.
 
-use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use election::{Moment, Span};
-use nix::ifaddrs::getifaddrs;
 use rustls_pki_types::UnixTime;
 use tracing::{error, info};
 
-use super::address_watch::ip_of;
 use super::periodic_check::PeriodicCheck;
 use super::runner::choice::{self, Circumstances};
 use super::{store_files, tls_files};
@@ -169,17 +166,8 @@ fn check_certificate(found: &Config) -> Result<(), String> {
 
 /// Checks whether this host has the address. A host name is looked up only at the start.
 fn check_listen(listen: &str) -> Result<(), String> {
-    let Ok(address) = listen.parse::<SocketAddr>() else { return Ok(()) };
-    let ip = address.ip();
-    if ip.is_unspecified() || ip.is_loopback() {
-        return Ok(());
-    }
-    // If the kernel does not answer, the address counts as one of this host.
-    let Ok(mut all) = getifaddrs() else { return Ok(()) };
-    if all.any(|found| found.address.as_ref().and_then(ip_of) == Some(ip)) {
-        return Ok(());
-    }
-    Err(format!("{ip} is not an address of this host"))
+    let lacking = control::host::lacking(listen);
+    lacking.map_or(Ok(()), |ip| Err(format!("{ip} is not an address of this host")))
 }
 
 /// Returns the first problem, and the number of the others.

@@ -25,9 +25,7 @@ pub(in crate::elector) struct OwnEnd {
 pub(in crate::elector) fn own_addresses() -> Vec<OwnEnd> {
     let Ok(all) = getifaddrs() else { return Vec::new() };
     let own = all.filter_map(|found| {
-        let address = found.address?;
-        let v4 = address.as_sockaddr_in().map(|v4| IpAddr::from(v4.ip()));
-        let ip = v4.or_else(|| address.as_sockaddr_in6().map(|v6| v6.ip().into()))?;
+        let ip = control::host::ip_of(&found.address?)?;
         let is_up = found.flags.contains(InterfaceFlags::IFF_UP | InterfaceFlags::IFF_RUNNING);
         Some(OwnEnd { ip, interface: found.interface_name, is_up })
     });
