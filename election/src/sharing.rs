@@ -173,7 +173,9 @@ impl Node {
         };
         let member = self.hard.state.members.find(node);
         let is_bound = member.is_some_and(|it| it.incarnation == Some(entry.incarnation));
-        (entry.ending && is_bound && has_given_up())
+        // A drain puts the mark into the next version, which no member has seen yet.
+        let is_marked = self.hard.state.roles.given.get(node).is_some_and(|it| it.ending);
+        (is_marked && is_bound && has_given_up())
             || self.right_ends(node).over_when_both(now)
             || self.sabotage.is(Mutant::G6GivesAtOnce)
     }
