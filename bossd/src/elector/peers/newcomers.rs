@@ -18,22 +18,24 @@ use super::shared::PeerLayer;
 use super::{PeerEvent, wait};
 use crate::clock::now;
 
-/// When the driver last heard of each of these nodes.
+/// When the driver last heard of each of these nodes, by its name and whether it was unborn. That its
+/// cluster has started is news at once: this node may be about to found another one (M8).
 #[derive(Debug, Default)]
-pub(super) struct Newcomers(Mutex<BTreeMap<String, Moment>>);
+pub(super) struct Newcomers(Mutex<BTreeMap<(String, bool), Moment>>);
 
 impl Newcomers {
     /// Returns whether the driver should hear of this node again.
-    fn is_news(&self, name: &str, now: Moment) -> bool {
+    fn is_news(&self, name: &str, is_unborn: bool, now: Moment) -> bool {
+        let node = (name.to_owned(), is_unborn);
         // A panic aborts the process, so the data behind this lock is always consistent.
         let mut told = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if told.get(name).is_some_and(|at| !at.plus(BETWEEN_EVENTS).over_when_either(now)) {
+        if told.get(&node).is_some_and(|at| !at.plus(BETWEEN_EVENTS).over_when_either(now)) {
             return false;
         }
         if told.len() >= MOST {
             told.clear();
         }
-        told.insert(name.to_owned(), now);
+        told.insert(node, now);
         true
     }
 }
@@ -56,7 +58,7 @@ pub(super) async fn judge(
     };
     let unknown = format!("{name} is not a member of cluster {cluster} as {me} knows it; {remedy}");
     if hello.unborn {
-        if shared.newcomers.is_news(name, now()) {
+        if shared.newcomers.is_news(name, hello.unborn, now()) {
             let (name, version) = (name.clone(), hello.release());
             let can_join = hello.features & MEMBERS != 0 && hello.features & FOUNDS == 0;
             shared.emit(PeerEvent::Candidate { name, address, version, can_join }).await;
@@ -66,7 +68,7 @@ pub(super) async fn judge(
     if let Some(state) = shared.notice() {
         return Err(dismiss(hello, answer, &state, cluster).await);
     }
-    if shared.newcomers.is_news(name, now()) {
+    if shared.newcomers.is_news(name, hello.unborn, now()) {
         let committed = shared.committed.subscribe();
         // The driver asks the other members, and the leader among them.
         shared.emit(PeerEvent::Unlisted { name: name.clone(), address }).await;
@@ -132,11 +134,11 @@ mod tests {
     fn each_newcomer_is_reported_once_a_minute_and_their_number_is_bounded() {
         let newcomers = Newcomers::default();
         let at = |seconds| Moment::default().plus(Span::from_secs(seconds));
-        assert!(newcomers.is_news("delta", at(0)) && newcomers.is_news("gamma", at(0)));
-        assert!(!newcomers.is_news("delta", at(59)));
-        assert!(newcomers.is_news("delta", at(60)));
+        assert!(newcomers.is_news("delta", true, at(0)) && newcomers.is_news("gamma", true, at(0)));
+        assert!(!newcomers.is_news("delta", true, at(59)));
+        assert!(newcomers.is_news("delta", true, at(60)));
         for n in 0..1_000 {
-            newcomers.is_news(&format!("n{n}"), at(61));
+            newcomers.is_news(&format!("n{n}"), true, at(61));
         }
         assert!(newcomers.0.lock().expect("whole").len() <= MOST);
     }

@@ -162,6 +162,18 @@ async fn a_new_node_is_reported_once_with_its_address_and_reads_how_to_add_it() 
     assert!(alpha.events.try_recv().is_err(), "reported again");
 }
 
+/// M8: without this event, the only voter of a file would found a second cluster.
+#[tokio::test]
+async fn a_new_node_is_reported_again_as_soon_as_its_cluster_has_started() {
+    let cluster = Cluster::of(&["alpha", "beta"]);
+    let mut alpha =
+        Node::start(PeerSettings { unborn: true, ..without(&cluster, "alpha", "beta") });
+    let beta = Node::start(PeerSettings { unborn: true, ..cluster.settings("beta") });
+    assert!(matches!(alpha.event().await, PeerEvent::Candidate { .. }));
+    beta.peers.born();
+    while !matches!(alpha.event().await, PeerEvent::Unlisted { .. }) {}
+}
+
 #[tokio::test]
 async fn an_observer_dials_only_members_with_a_vote_and_accepts_all() {
     let cluster = Cluster::of(&["alpha", "beta", "gamma"]);
