@@ -111,7 +111,9 @@ impl Node {
         }
         if !self.sabotage.is(Mutant::M7FoundsBesideOthers) {
             if matches!(self.standing, Mode::Leader(_)) {
-                return refused(format!("{me} leads the cluster, so a quorum answers"));
+                return refused(format!(
+                    "{me} leads the cluster. If it has just lost its quorum, wait until its lease is over"
+                ));
             }
             let snapshot = self.snapshot(now);
             let mut others = state.members.iter().filter(|(name, _)| *name != me);

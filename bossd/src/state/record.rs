@@ -226,7 +226,11 @@ impl RecordText {
         if signer.cluster() == self.cluster && votes {
             Ok(())
         } else {
-            Err(format!("{signer} wrote the record, and has no vote in this cluster"))
+            Err(format!(
+                "{signer} wrote the record, and has no vote in this cluster. This server may have been \
+                 replaced: see `bossctl status` on {}",
+                signer.node()
+            ))
         }
     }
 

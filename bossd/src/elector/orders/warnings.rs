@@ -4,6 +4,7 @@
 //!   only when a write has failed, and the boss has demoted by then.
 //! - A drain may leave no vote to spare.
 //! - A removal would hide that a demote has failed.
+//! - A record that this server cannot use may give its vote to another one.
 
 use control::interface::{Refusal, RefusalKind};
 use election::{Command, Kind, MemberChange, NodeId, Preview, Snapshot};
@@ -20,6 +21,8 @@ pub(in crate::elector) struct MemberWarnings {
     pub(in crate::elector) other_lacks_store: bool,
     /// They are connected, and raise an alarm of the level UNSAFE.
     pub(in crate::elector) alarmed: Vec<NodeId>,
+    /// Why this server cannot use the object in the store, if that may be a record of this cluster.
+    pub(in crate::elector) strange_record: Option<String>,
 }
 
 impl MemberWarnings {
@@ -75,6 +78,17 @@ impl MemberWarnings {
             );
             Refusal::new(RefusalKind::Refused, text)
         })
+    }
+
+    /// M7: refuses a new cluster beside a record that the core does not see. Its writer may be the boss.
+    pub(super) fn hidden_record(&self, command: &Command) -> Option<Refusal> {
+        let is_founding = matches!(command, Command::FoundAnew { .. });
+        let why = self.strange_record.as_ref().filter(|_| is_founding)?;
+        let text = format!(
+            "the store has a record, by which another server could be boss: {why}. Only if all other \
+             servers are off for good, delete the record, and wait five seconds"
+        );
+        Some(Refusal::new(RefusalKind::Refused, text))
     }
 
     /// Returns the clause for a drain of a node whose vote is needed because others are missing. An

@@ -22,6 +22,8 @@ pub(super) struct Seat {
     pub(super) is_unborn: bool,
     /// The last answer showed no record at all, although the cluster knows one.
     is_missing: bool,
+    /// The last answer showed an object that this server cannot use, but another one perhaps.
+    is_strange: bool,
     /// Since when each report has had a trouble, in seconds since 1970.
     failing_since_s: Option<u64>,
     told: LoggedState,
@@ -38,6 +40,7 @@ impl Seat {
             trial: WriteTrial::default(),
             is_unborn: false,
             is_missing: false,
+            is_strange: false,
             failing_since_s: None,
             told: LoggedState::default(),
         }
@@ -97,6 +100,7 @@ impl Seat {
 
     /// M8: learns whether there is a record with a vote. Its cluster state must not be replaced.
     fn look_at(&mut self, node: &Node, answer: &StoreAnswer) {
+        self.is_strange = matches!(answer, StoreAnswer::Strange { tag: Some(_), .. });
         self.is_unborn = match answer {
             StoreAnswer::Missing | StoreAnswer::Strange { tag: Some(_), .. } => true,
             StoreAnswer::Found { record, .. } => {
@@ -127,6 +131,7 @@ impl Seat {
             unfit,
             cannot_write,
             is_missing: self.is_missing,
+            is_strange: self.is_strange && self.proxy.is_some(),
             failing_since_s,
             checked_s,
             typical,

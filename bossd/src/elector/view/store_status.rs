@@ -21,6 +21,9 @@ pub struct StoreFacts {
     pub cannot_write: bool,
     /// The store has no record, although the cluster knows one.
     pub is_missing: bool,
+    /// The object may be a record of this cluster, but this server cannot use it. The trouble in the view
+    /// says why.
+    pub is_strange: bool,
     /// When the trouble in the view began, in seconds since 1970.
     pub failing_since_s: Option<u64>,
     /// When it was last tested, in seconds since 1970.
@@ -68,6 +71,7 @@ pub(super) fn complete(member: &mut Member, facts: Option<&StoreFacts>, snapshot
         failing_since_s,
         checked_s,
         typical,
+        is_strange: _,
     }) = facts
     else {
         member.store = Some(StoreStatus::default());
@@ -170,6 +174,7 @@ mod tests {
             ..StoreView::default()
         };
         StoreFacts {
+            is_strange: false,
             view,
             unfit: None,
             cannot_write: false,

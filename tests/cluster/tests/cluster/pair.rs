@@ -167,14 +167,57 @@ fn a_server_that_is_alone_does_not_give_way_beyond_the_end_of_its_drain() {
     bed.judge(Some(&next));
 }
 
-#[test]
-fn an_observer_learns_from_the_leader_how_the_store_is() {
-    let store = StoreServer::start();
+/// Prepares a pair with the observer gamma.
+fn with_observer(store: &StoreServer) -> Bed {
     let timing = "profile = \"pair\"".to_owned();
     let mut plan = Plan { timing, ..harness::plan(&["alpha", "beta", "gamma"]) };
     plan.members[2].kind = Kind::Observer;
-    let mut bed = Bed::prepare(&with_record(plan, &store.address("web")));
+    let bed = Bed::prepare(&with_record(plan, &store.address("web")));
     with_s3_keys(&bed);
+    bed
+}
+
+/// M7: the replaced server does not know the one that has signed the record.
+#[test]
+fn a_replaced_server_does_not_found_a_cluster_beside_the_record_of_its_successor() {
+    let store = StoreServer::start();
+    let mut bed = with_observer(&store);
+    bed.start_all().expect("started");
+    let boss = ready(&mut bed);
+    let old = 1 - boss.index;
+    bed.host_dies(old);
+    let name = bed.node(old).name.clone();
+    for command in [&["member", "remove", &name][..], &["member", "set-kind", "gamma", "voter"]] {
+        until("a change of members", || {
+            (ctl(&bed, boss.index, command).0 == Some(0)).then_some(())
+        });
+    }
+    bed.until("a successor", |seen| {
+        let status = seen[boss.index].status().filter(|status| is_free(status))?;
+        (status.posture.level == Level::Safe).then_some(())
+    });
+    bed.host_dies(boss.index);
+    let last = bed.boss_after(&boss);
+    // Otherwise gamma tells it that it was removed.
+    bed.set_isolated(old, true);
+    bed.start_node(old).expect("started");
+    bed.logged(old, "gamma of cluster test wrote the record");
+
+    let found = || ctl(&bed, old, &["force-new-cluster", "--confirm", "test"]);
+    let (code, said) = until("an answer", || Some(found()).filter(|(code, _)| *code != Some(75)));
+    assert!(code == Some(1) && said.contains("see `bossctl status` on gamma"), "{said}");
+    bed.judge(Some(&last));
+    bed.host_dies(last.index);
+    store.delete("web");
+    until("a new cluster", || {
+        (ctl(&bed, old, &["force-new-cluster", "--confirm", "test"]).0 == Some(0)).then_some(())
+    });
+}
+
+#[test]
+fn an_observer_learns_from_the_leader_how_the_store_is() {
+    let store = StoreServer::start();
+    let mut bed = with_observer(&store);
     // It needs no credentials.
     fs::remove_file(bed.node(2).dir.join("store.key")).expect("our own file");
     bed.start_all().expect("started");
