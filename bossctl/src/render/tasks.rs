@@ -12,7 +12,7 @@ const HEADER: [&str; 6] = ["task", "when", "every", "state", "last run", "took"]
 pub fn tasks(tasks: &[Task]) -> String {
     let mut page = Page::new(false);
     if tasks.is_empty() {
-        page.line("no tasks (see [[task]] in cluster.toml(5))");
+        page.line("no tasks (see [[task]] in cluster.toml(5); a shadow has none)");
         return page.text;
     }
     let rows: Vec<_> = tasks.iter().map(row).collect();

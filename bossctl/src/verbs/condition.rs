@@ -60,8 +60,7 @@ impl Condition {
                 "the status of {node} is outdated: its election thread does not respond"
             ));
         }
-        // In a shadow cluster no node acts as boss.
-        let acting = |boss: &&control::model::Boss| boss.phase == Phase::Boss && !status.shadow;
+        let acting = |boss: &&control::model::Boss| boss.phase == Phase::Boss;
         let boss = status.boss.as_ref().filter(acting);
         let idle = matches!(status.this.phase, Phase::Idle | Phase::Waiting);
         let is_boss = boss.filter(|boss| boss.node == *node && acts(status));
@@ -70,6 +69,12 @@ impl Condition {
             |boss: &control::model::Boss| format!("{} is boss, epoch {}", boss.node, boss.epoch);
         let quorum = status.quorum;
         match self {
+            Self::Boss | Self::Follower | Self::Known if status.shadow => {
+                Err("no node acts as boss in shadow mode".to_owned())
+            }
+            Self::NotBoss if status.shadow && !idle => {
+                Err(format!("{node} would be boss without the shadow mode"))
+            }
             Self::Boss => is_boss.map(said).ok_or_else(|| format!("{node} is not boss")),
             Self::NotBoss if idle => Ok(format!("{node} is not boss")),
             Self::NotBoss => Err(format!("{node} has not released the role of boss")),

@@ -86,6 +86,14 @@ impl Environment {
                 message_id = journal::SHADOW,
                 "SHADOW: this bossd takes part in elections but runs no hooks, so no service is active"
             );
+            if remembered::may_stand(&config.node.run_directory) {
+                warn!(
+                    message_id = journal::NOT_CLEANED_UP,
+                    "an earlier bossd without --shadow has not demoted. When this service stops, its \
+                     clean-up runs those demote hooks and removes the virtual addresses. To prevent \
+                     that, see THE WAY BACK in boss-from-keepalived(7)"
+                );
+            }
         }
         let acts = !config.node.shadow && config.may_be_boss();
         let fence = config.cluster.state.timing.fence;

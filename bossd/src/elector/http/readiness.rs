@@ -31,6 +31,9 @@ pub fn not_following(shown: &Shown) -> Option<String> {
         return Some(why);
     }
     let (status, node) = (&shown.status, &shown.status.node);
+    if status.shadow {
+        return Some("a shadow does not know which server does the job".to_owned());
+    }
     let member = status.member(node)?;
     if member.kind == Kind::Witness {
         return Some(format!("{node} is a witness, which only votes"));
@@ -125,7 +128,8 @@ mod tests {
 
     #[test]
     fn a_server_that_does_no_work_is_no_follower() {
-        let changes: [(Change, &str); 6] = [
+        let changes: [(Change, &str); 7] = [
+            (|picture| picture.status_mut().shadow = true, "a shadow"),
             (|picture| picture.status_mut().this.phase = Phase::Fencing, "may still be active"),
             (|picture| picture.status_mut().members[1].kind = Kind::Witness, "a witness"),
             (

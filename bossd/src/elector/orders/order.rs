@@ -79,6 +79,20 @@ pub enum ClusterCommand {
     FoundAnew,
 }
 
+impl ClusterCommand {
+    /// Returns whether an operator expects the effect to outlast a restart of all members.
+    pub(in crate::elector) fn lasts(&self) -> bool {
+        matches!(
+            self,
+            Self::Drain { .. }
+                | Self::Pause { .. }
+                | Self::Apply { .. }
+                | Self::Member(_)
+                | Self::FoundAnew
+        )
+    }
+}
+
 impl fmt::Display for ClusterCommand {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let ending = |for_s: &Option<u64>, reason: &str| {

@@ -113,6 +113,10 @@ impl ExplainedNode<'_> {
                 format!("the election thread has not responded for {age}: this may be outdated");
             grounds.push(ground(About::Picture, "", Some(false), text));
         }
+        if self.status.shadow {
+            let text = "SHADOW: this cluster elects a boss, but no node does the job";
+            grounds.push(ground(About::Picture, "", None, text));
+        }
         grounds.push(self.eligibility());
         if let Some(alarm) = detached(self.status) {
             grounds.push(ground(About::Picture, "", Some(false), &alarm.text));

@@ -68,7 +68,12 @@ pub(super) fn waits_for(status: &Status) -> String {
         let role = member.role.as_ref().filter(|role| role.ending)?;
         Some(format!("{} has not given up {} yet", member.name, role.name))
     });
-    ending.unwrap_or_else(|| {
+    let can_be_boss = |member: &Member| member.kind == Kind::Voter && member.drained.is_none();
+    let all_drained = || {
+        let text = "no role is given while all voters are drained; `bossctl undrain` ends that";
+        (!status.members.iter().any(can_be_boss)).then(|| text.to_owned())
+    };
+    ending.or_else(all_drained).unwrap_or_else(|| {
         "the leader has not shared out the roles yet, or bossd is too old for them on some members"
             .to_owned()
     })
@@ -130,6 +135,16 @@ mod tests {
         status.members[0].connected = false;
         assert_eq!(shown(&rules, &status.members, true)[0].has, 0);
         assert_eq!(shown(&rules, &status.members, false)[0].has, 1, "the leader may reach it");
+    }
+
+    #[test]
+    fn a_role_waits_for_the_end_of_the_drain_of_the_last_voter() {
+        let mut status = golden();
+        assert!(!waits_for(&status).contains("undrain"));
+        for member in status.members.iter_mut().filter(|member| member.kind == Kind::Voter) {
+            member.drained = Some(Drained { reason: None, until_s: None });
+        }
+        assert!(waits_for(&status).contains("all voters are drained"));
     }
 
     #[test]

@@ -77,7 +77,11 @@ impl Daemon {
     pub(super) fn change_task(&self, ask: u64, change: ChangeTask) {
         let tasks = &self.environment.config.tasks;
         let is_known = tasks.iter().any(|task| task.name == change.task);
-        let unknown = (!is_known).then(|| no_such_task(&change.task, tasks));
+        let unknown = if self.environment.config.node.shadow {
+            Some("a shadow runs no tasks (bossd --shadow)".to_owned())
+        } else {
+            (!is_known).then(|| no_such_task(&change.task, tasks))
+        };
         if is_known && self.worker.orders().send(ToWorker::ChangeTask { ask, change }) {
             return;
         }

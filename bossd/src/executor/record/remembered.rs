@@ -142,7 +142,7 @@ pub(crate) fn has_left_other(path: &Path) -> bool {
 }
 
 /// Returns whether the marker in this directory says that hooks may be promoted.
-fn may_stand(directory: &Path) -> bool {
+pub(crate) fn may_stand(directory: &Path) -> bool {
     matches!(MarkerFile::new(directory).read(), Marker::Acting { .. } | Marker::Unreadable)
 }
 

@@ -11,6 +11,7 @@ use bossctl::playground::ports::reserve;
 use control::model::Level;
 use harness::{Bed, acting, bossctl, bossd, until};
 
+use crate::hooks_under_fire::ctl;
 use crate::three;
 
 /// Returns three places on loopback. Those in `shadows` start bossd with --shadow.
@@ -55,6 +56,20 @@ fn shadows_elect_and_show_and_run_nothing_to_the_end() {
     assert_eq!(run(&bed, &["wait", "--for", "boss", "--timeout", "200ms"]).status.code(), Some(75));
     let epoch = boss.epoch.to_string();
     assert_eq!(run(&bed, &["assert", "--epoch", &epoch]).status.code(), Some(1));
+    for (command, told) in [
+        (&["explain"][..], "a shadow runs no hooks"),
+        (&["explain"], "SHADOW: this cluster elects a boss"),
+        (
+            &["wait", "--for", "not-boss", "--timeout", "0s"],
+            "would be boss without the shadow mode",
+        ),
+        (&["task", "run", "sync"], "a shadow runs no tasks"),
+        (&["pause"], "This holds only in shadow mode"),
+    ] {
+        let said = ctl(&bed, boss.index, command).1;
+        assert!(said.split_whitespace().collect::<Vec<_>>().join(" ").contains(told), "{said}");
+    }
+    assert_eq!(ctl(&bed, boss.index, &["resume"]).0, Some(0));
     for index in 0..3 {
         let file = bed.node(index).dir.join("run/state.json");
         let said = until("the file", || fs::read_to_string(&file).ok());
@@ -82,6 +97,18 @@ fn shadows_elect_and_show_and_run_nothing_to_the_end() {
         assert!(output.status.success(), "{output:?}");
     }
     assert_eq!(ran(&bed), 0, "a clean-up ran a hook");
+}
+
+#[test]
+fn a_shadow_warns_of_a_demote_that_an_earlier_bossd_still_owes() {
+    let mut bed = Bed::prepare_at(&three(), &places(&[0, 1, 2]));
+    let run = bed.node(0).dir.join("run");
+    fs::create_dir_all(&run).and_then(|()| fs::write(run.join("acting"), "torn")).expect("ours");
+    bed.start_all().expect("started");
+    bed.logged(0, "an earlier bossd without --shadow has not demoted");
+    bed.boss();
+    let log = fs::read_to_string(bed.node(1).log()).expect("its log");
+    assert!(!log.contains("has not demoted"), "{log}");
 }
 
 #[test]

@@ -21,9 +21,15 @@ impl Connection {
         name: &str,
     ) -> Result<Result<Value, Fault>, ConnectionEnd> {
         let (reply, answer) = oneshot::channel();
+        let is_shadow = self.shared.pictures.borrow().background.config().node.shadow;
+        let is_lost_later = is_shadow && command.lasts();
         let request = Request::Change(ControlRequest { command, by: self.caller, reply });
         let late = "no answer in time; the change may still happen: check the status first";
-        let outcome = self.ask(request, answer, late).await?;
+        let mut outcome = self.ask(request, answer, late).await?;
+        if let Some(done) = outcome.as_mut().ok().filter(|_| is_lost_later) {
+            done.text
+                .push_str(". This holds only in shadow mode: a normal bossd has its own state");
+        }
         Ok(self.logged(name, outcome))
     }
 

@@ -39,6 +39,9 @@ pub(super) fn grounds(about: &ExplainedNode<'_>) -> Vec<Ground> {
             found.extend(waiting(about));
             return found;
         }
+        Phase::Boss if about.status.shadow => {
+            (true, format!("W1 to W5 are met, but a shadow runs no hooks: epoch {epoch}"))
+        }
         Phase::Boss => {
             (true, format!("W1 to W5 are met, and its hooks have promoted it: epoch {epoch}"))
         }

@@ -3,7 +3,7 @@
 //! the time.
 
 use control::model::Level::{self, Degraded};
-use control::model::Status;
+use control::model::{Kind, Member, Status};
 
 use crate::elector::view::roles::is_without_leader;
 
@@ -26,13 +26,18 @@ pub(super) fn too_many(status: &Status, found: &mut Vec<(Level, String)>) {
         let count = role.share.parse::<u32>().unwrap_or_default();
         if count > role.wanted {
             let (name, left) = (&role.name, role.wanted);
-            found.push((
-                Degraded,
-                format!(
-                    "{count} members should have the role {name}, but only {left} can have it: add \
-                     members, or lower its count in [[role]] and run `bossctl apply`"
-                ),
-            ));
+            let plural = if count == 1 { "" } else { "s" };
+            let is_away =
+                |it: &Member| it.kind != Kind::Witness && (!it.connected || it.drained.is_some());
+            let remedy = if status.members.iter().any(is_away) {
+                "bring back the members that are drained or lost"
+            } else {
+                "add members, or lower its count in [[role]] and run `bossctl apply`"
+            };
+            let text = format!(
+                "{count} member{plural} should have the role {name}, but only {left} can have it: {remedy}"
+            );
+            found.push((Degraded, text));
         }
     }
 }

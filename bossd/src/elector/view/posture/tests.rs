@@ -123,7 +123,9 @@ fn a_role_for_more_members_than_there_are_is_degraded() {
     status.roles[0].share = "1".to_owned();
     assert_eq!(judge(&status).level, Level::Safe);
     status.roles[0].share = "3".to_owned();
-    expect(&status, Degraded, "3 members should have the role green, but only 1 can have it");
+    expect(&status, Degraded, "3 members should have the role green, but only 1 can have it: add");
+    status.members[1].connected = false;
+    assert!(judge(&status).reasons.concat().contains("can have it: bring back"));
     status.shadow = true;
     assert!(!judge(&status).reasons.iter().any(|reason| reason.contains("green")));
 }
@@ -288,6 +290,8 @@ fn a_file_with_other_members_is_a_remark_and_no_problem() {
     status.file_differs.push("member.beta.priority".into());
     expect(&status, Degraded, "differs from the cluster in member.beta.priority;");
     assert_eq!(judge(&status).reasons.len(), 2);
+    status.shadow = true;
+    assert!(judge(&status).reasons.concat().contains("member.delta; a normal bossd starts with"));
 }
 
 #[test]

@@ -110,9 +110,13 @@ pub(super) fn other_members(status: &Status) -> Option<String> {
     // The order is no key that an operator could correct.
     let keys = differing(status, |key| is_of_members(key) && !is_order(key))?;
     let node = &status.node;
-    Some(format!(
-        "cluster.toml of {node} differs from the cluster in {keys}; the cluster's members apply"
-    ))
+    let effect = if status.shadow {
+        "a normal bossd starts with the members of its file, so correct it on all servers before the \
+         shadow mode ends"
+    } else {
+        "the cluster's members apply"
+    };
+    Some(format!("cluster.toml of {node} differs from the cluster in {keys}; {effect}"))
 }
 
 /// Returns the selected keys in which the file differs, or `None` if there are none.
