@@ -130,7 +130,11 @@ impl Driver {
             |before: &&ClusterState| before.members != state.members || before.roles != state.roles;
         let Some(before) = before.filter(has_changed) else { return };
         let leads = self.node.standing() == election::Standing::Leader;
-        if before.is_unborn() || !leads {
+        // M7: the founder removes the others before it leads.
+        let me = self.background.me();
+        let has_founded =
+            before.founding != state.founding && state.members.iter().all(|(name, _)| name == me);
+        if before.is_unborn() || !(leads || has_founded) {
             return;
         }
         let at_s = clock::wall_s();

@@ -111,5 +111,7 @@ fn of_two_voters_the_one_that_has_its_disk_goes_on_alone_and_the_history_says_so
     assert_eq!(boss.index, last);
     let status = bed.status_of(last);
     assert_eq!(status.history.first().map(|entry| entry.cause.as_str()), Some("founded-anew"));
+    let history = ctl(&bed, last, &["history"]).1;
+    assert!(history.contains(&format!("{} was removed", bed.node(wiped).name)), "{history}");
     bed.judge(Some(&boss));
 }
