@@ -257,7 +257,7 @@ impl Forwards {
         let preview = &mut node.preview(now, &order);
         // Only the leader has the facts.
         let hidden = warnings.hidden_job(&order, &before).filter(|_| preview.refused.is_none());
-        let hidden = hidden.or_else(|| warnings.hidden_record(&order));
+        let hidden = hidden.or_else(|| warnings.hidden_record(&order, &before));
         if let Some(refusal) = hidden.or_else(|| warnings.judge(&order, &before, preview)) {
             return CommandOutcome::Answered(Err(refusal));
         }

@@ -47,6 +47,8 @@ pub struct NoRecord {
     /// It belongs to another program, another cluster or a later version, so a leader must not replace
     /// it.
     pub is_foreign: bool,
+    /// Another server of this cluster may be able to use it (M7).
+    pub is_rival: bool,
     pub why: String,
 }
 
@@ -161,7 +163,7 @@ impl RecordText {
         let damaged =
             |why: &str| strange(format!("the object is no record of boss: {}", shown(why)));
         if let Some(why) = other_data(bytes) {
-            return Err(NoRecord { is_foreign: true, why: why.to_owned() });
+            return Err(NoRecord { is_foreign: true, is_rival: false, why: why.to_owned() });
         }
         let text = std::str::from_utf8(bytes).map_err(|_| damaged("it is no text"))?;
         let (header, rest) = text.split_once('\n').unwrap_or((text, ""));
@@ -170,6 +172,7 @@ impl RecordText {
         if format > FORMAT {
             return Err(NoRecord {
                 is_foreign: true,
+                is_rival: true,
                 why: format!(
                     "a later version of bossd wrote the record (format {format}): install that version \
                      on this server too"
@@ -182,7 +185,10 @@ impl RecordText {
             serde_json::from_str(body).map_err(|error| damaged(&error.to_string()))?;
         let is_known = |id: &Id| self.ids.contains(&ClusterId(id.0));
         if !is_known(&owner.cluster_id) && !owner.other_ids.iter().any(is_known) {
-            return Err(NoRecord { is_foreign: true, why: other_cluster(&shown(&owner.cluster)) });
+            // A later authority gives this cluster an id that this server does not know.
+            let (is_rival, why) =
+                (owner.cluster == self.cluster, other_cluster(&shown(&owner.cluster)));
+            return Err(NoRecord { is_foreign: true, is_rival, why });
         }
         self.check_signer(proof, body, state).map_err(strange)?;
         let doc: RecordDoc =
@@ -284,7 +290,7 @@ fn signed(body: &str) -> Vec<u8> {
 }
 
 fn strange(why: String) -> NoRecord {
-    NoRecord { is_foreign: false, why }
+    NoRecord { is_foreign: false, is_rival: true, why }
 }
 
 /// Prepares an untrusted text for a log.

@@ -9,6 +9,8 @@
 use control::interface::{Refusal, RefusalKind};
 use election::{Command, Kind, MemberChange, NodeId, Preview, Snapshot};
 
+use crate::elector::view::store_status::Rival;
+
 /// Why a node with such a disk is no successor.
 const UNFIT: &str = "its disk is full or read-only";
 
@@ -21,8 +23,7 @@ pub(in crate::elector) struct MemberWarnings {
     pub(in crate::elector) other_lacks_store: bool,
     /// They are connected, and raise an alarm of the level UNSAFE.
     pub(in crate::elector) alarmed: Vec<NodeId>,
-    /// Why this server cannot use the object in the store, if that may be a record of this cluster.
-    pub(in crate::elector) strange_record: Option<String>,
+    pub(in crate::elector) rival: Rival,
 }
 
 impl MemberWarnings {
@@ -81,14 +82,27 @@ impl MemberWarnings {
     }
 
     /// M7: refuses a new cluster beside a record that the core does not see. Its writer may be the boss.
-    pub(super) fn hidden_record(&self, command: &Command) -> Option<Refusal> {
-        let is_founding = matches!(command, Command::FoundAnew { .. });
-        let why = self.strange_record.as_ref().filter(|_| is_founding)?;
-        let text = format!(
-            "the store has a record, by which another server could be boss: {why}. Only if all other \
-             servers are off for good, delete the record, and wait five seconds"
-        );
-        Some(Refusal::new(RefusalKind::Refused, text))
+    pub(super) fn hidden_record(&self, command: &Command, own: &Snapshot) -> Option<Refusal> {
+        let Command::FoundAnew { .. } = command else { return None };
+        let mut others = own.state.members.iter().filter(|(name, _)| **name != own.me);
+        if others.any(|(name, _)| own.sign_of_life(name).is_some()) {
+            // The core refuses, and names that member.
+            return None;
+        }
+        match &self.rival {
+            Rival::None => None,
+            Rival::Unread => {
+                Some(Refusal::new(RefusalKind::TryAgain, "this node has not read the store yet"))
+            }
+            Rival::Found(why) => {
+                let text = format!(
+                    "the store has a record, by which another server could be boss: {why}. Only if all \
+                     other servers are off for good, delete the record, and wait five seconds. If the \
+                     store is lost too, restart bossd here"
+                );
+                Some(Refusal::new(RefusalKind::Refused, text))
+            }
+        }
     }
 
     /// Returns the clause for a drain of a node whose vote is needed because others are missing. An

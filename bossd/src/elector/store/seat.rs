@@ -8,7 +8,7 @@ use super::report::LoggedState;
 use super::thread::StoreResult;
 use super::trial::WriteTrial;
 use crate::clock;
-use crate::elector::view::store_status::StoreFacts;
+use crate::elector::view::store_status::{Rival, StoreFacts};
 
 pub(super) struct Seat {
     pub(super) number: u64,
@@ -22,8 +22,7 @@ pub(super) struct Seat {
     pub(super) is_unborn: bool,
     /// The last answer showed no record at all, although the cluster knows one.
     is_missing: bool,
-    /// The last answer showed an object that this server cannot use, but another one perhaps.
-    is_strange: bool,
+    rival: Rival,
     /// Since when each report has had a trouble, in seconds since 1970.
     failing_since_s: Option<u64>,
     told: LoggedState,
@@ -40,7 +39,7 @@ impl Seat {
             trial: WriteTrial::default(),
             is_unborn: false,
             is_missing: false,
-            is_strange: false,
+            rival: Rival::Unread,
             failing_since_s: None,
             told: LoggedState::default(),
         }
@@ -54,7 +53,15 @@ impl Seat {
     pub(super) fn handle(&mut self, node: &mut Node, result: StoreResult) {
         let now = clock::now();
         match result {
-            StoreResult::Answer(id, answer) => {
+            StoreResult::Answer(id, answer, is_rival) => {
+                self.rival = match (&answer, std::mem::take(&mut self.rival)) {
+                    (StoreAnswer::Strange { why, .. }, _) if is_rival => Rival::Found(why.clone()),
+                    (
+                        StoreAnswer::Changed | StoreAnswer::Failed { .. },
+                        found @ Rival::Found(_),
+                    ) => found,
+                    _ => Rival::None,
+                };
                 self.look_at(node, &answer);
                 if let Some(proxy) = &mut self.proxy {
                     proxy.handle_answer(now, node, id, answer);
@@ -100,7 +107,6 @@ impl Seat {
 
     /// M8: learns whether there is a record with a vote. Its cluster state must not be replaced.
     fn look_at(&mut self, node: &Node, answer: &StoreAnswer) {
-        self.is_strange = matches!(answer, StoreAnswer::Strange { tag: Some(_), .. });
         self.is_unborn = match answer {
             StoreAnswer::Missing | StoreAnswer::Strange { tag: Some(_), .. } => true,
             StoreAnswer::Found { record, .. } => {
@@ -126,12 +132,17 @@ impl Seat {
         let since = |_| self.failing_since_s.unwrap_or_else(clock::wall_s);
         let failing_since_s = view.trouble.as_ref().map(since);
         self.failing_since_s = failing_since_s;
+        let cannot_read = view.trouble.is_some() || unfit.is_some();
+        let rival = match &self.rival {
+            Rival::Unread if cannot_read => Rival::None,
+            rival => rival.clone(),
+        };
         let mut facts = StoreFacts {
             view,
             unfit,
             cannot_write,
             is_missing: self.is_missing,
-            is_strange: self.is_strange && self.proxy.is_some(),
+            rival,
             failing_since_s,
             checked_s,
             typical,

@@ -65,8 +65,8 @@ pub(in crate::elector) struct StoreNews {
 }
 
 pub(super) enum StoreResult {
-    /// The answer to the request with this id.
-    Answer(u64, StoreAnswer),
+    /// The answer to the request with this id, and whether its object is a [rival](NoRecord::is_rival).
+    Answer(u64, StoreAnswer, bool),
     Recalled(Option<FitnessResult>),
     /// The end of a check.
     Checked(Result<FitnessResult, NoVerdict>),
@@ -149,11 +149,11 @@ impl OpenRecord {
                 _ => TrialResult::CannotRead,
             }),
             StoreWork::Ask { request: StoreRequest { id, order }, state } => {
-                let answer = match &self.object {
+                let (answer, is_rival) = match &self.object {
                     Ok(object) => ask(object, &self.access.text, order, &state).await,
-                    Err(why) => StoreAnswer::Failed { why: why.clone() },
+                    Err(why) => (StoreAnswer::Failed { why: why.clone() }, false),
                 };
-                StoreResult::Answer(id, answer)
+                StoreResult::Answer(id, answer, is_rival)
             }
         }
     }
@@ -192,17 +192,18 @@ async fn ask(
     text: &RecordText,
     order: StoreOrder,
     state: &ClusterState,
-) -> StoreAnswer {
+) -> (StoreAnswer, bool) {
     let failed = |failure: Failure| StoreAnswer::Failed { why: failure.to_string() };
-    match order {
+    let answer = match order {
         StoreOrder::Read => match object.read().await {
             Ok(None) => StoreAnswer::Missing,
             Ok(Some(Object { tag, bytes })) => {
                 let tag = Tag(tag.into());
                 match text.parse(&bytes, state) {
                     Ok(record) => StoreAnswer::Found { tag, record: Box::new(record) },
-                    Err(NoRecord { is_foreign, why }) => {
-                        StoreAnswer::Strange { tag: (!is_foreign).then_some(tag), why }
+                    Err(NoRecord { is_foreign, is_rival, why }) => {
+                        let tag = (!is_foreign).then_some(tag);
+                        return (StoreAnswer::Strange { tag, why }, is_rival);
                     }
                 }
             }
@@ -211,7 +212,7 @@ async fn ask(
         StoreOrder::Swap { expected, record } => {
             let bytes = match text.render(&record) {
                 Ok(bytes) => bytes,
-                Err(why) => return StoreAnswer::Failed { why },
+                Err(why) => return (StoreAnswer::Failed { why }, false),
             };
             match object.swap(expected.as_ref().map(|tag| &*tag.0), &bytes).await {
                 Ok(Swap::Done(tag)) => StoreAnswer::Swapped { tag: Tag(tag.into()) },
@@ -219,7 +220,8 @@ async fn ask(
                 Err(failure) => failed(failure),
             }
         }
-    }
+    };
+    (answer, false)
 }
 
 /// An object in the store.

@@ -21,15 +21,25 @@ pub struct StoreFacts {
     pub cannot_write: bool,
     /// The store has no record, although the cluster knows one.
     pub is_missing: bool,
-    /// The object may be a record of this cluster, but this server cannot use it. The trouble in the view
-    /// says why.
-    pub is_strange: bool,
+    pub rival: Rival,
     /// When the trouble in the view began, in seconds since 1970.
     pub failing_since_s: Option<u64>,
     /// When it was last tested, in seconds since 1970.
     pub checked_s: Option<u64>,
     /// How long a write usually took then.
     pub typical: Option<Span>,
+}
+
+/// M7: whether the store has a record that this server cannot use, but another one perhaps.
+#[derive(Clone, PartialEq, Eq, Debug, Default)]
+pub enum Rival {
+    /// None is known.
+    #[default]
+    None,
+    /// The first read is still to come.
+    Unread,
+    /// Why this server could not use the last object that it has read.
+    Found(String),
 }
 
 /// Returns the member that is a store.
@@ -71,7 +81,7 @@ pub(super) fn complete(member: &mut Member, facts: Option<&StoreFacts>, snapshot
         failing_since_s,
         checked_s,
         typical,
-        is_strange: _,
+        rival: _,
     }) = facts
     else {
         member.store = Some(StoreStatus::default());
@@ -174,7 +184,7 @@ mod tests {
             ..StoreView::default()
         };
         StoreFacts {
-            is_strange: false,
+            rival: Rival::None,
             view,
             unfit: None,
             cannot_write: false,

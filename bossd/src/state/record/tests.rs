@@ -68,7 +68,8 @@ fn a_new_server_knows_the_record_by_the_id_of_the_last_authority() {
     let with_ids = |node: &str, ids| RecordText { ids, ..text(authority.issue("web", node)) };
     let alpha = with_ids("alpha", vec![ClusterId(7), ClusterId(8)]);
     let stranger = with_ids("beta", vec![ClusterId(9)]);
-    assert!(refused(&alpha, &stranger, &record).is_foreign);
+    let why = refused(&alpha, &stranger, &record);
+    assert!(why.is_foreign && why.is_rival, "{why:?}");
     let bytes = alpha.render(&record).expect("it can sign");
     let found = with_ids("beta", vec![ClusterId(8)]).parse(&bytes, &record.state);
     assert_eq!(found, Ok(Record { cluster: ClusterId(8), ..record }));
@@ -81,12 +82,12 @@ fn only_the_record_of_another_cluster_or_a_later_version_must_not_be_replaced() 
     let other = text(Authority::new().issue("db", "alpha"));
     let other = RecordText { cluster: "db\n".to_owned(), ..other };
     let why = refused(&other, &beta, &Record { cluster: ClusterId(9), ..record() });
-    assert!(why.is_foreign && why.why.contains("named db\\n: use"), "{why:?}");
+    assert!(why.is_foreign && !why.is_rival && why.why.contains("named db\\n: use"), "{why:?}");
     let later = beta.parse(b"boss record 2\nfurther lines", &record().state);
     assert!(later.expect_err("a later format").is_foreign);
     for data in [b"postgres://db".as_slice(), b"<html>", &[255]] {
         let why = beta.parse(data, &record().state).expect_err("no record");
-        assert!(why.is_foreign && why.why.contains("use another key"), "{why:?}");
+        assert!(why.is_foreign && !why.is_rival && why.why.contains("use another key"), "{why:?}");
     }
     for damaged in [
         b"".as_slice(),

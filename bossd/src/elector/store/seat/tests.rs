@@ -59,6 +59,26 @@ fn a_new_server_tries_a_write_an_hour_after_its_first_check() {
 }
 
 #[test]
+fn a_rival_record_is_remembered_while_the_store_is_away() {
+    let (mut node, mut seat) = (beta(), seat());
+    assert_eq!(seat.report(clock::now(), None).rival, Rival::Unread);
+    assert_eq!(seat.report(clock::now(), Some("no credentials".to_owned())).rival, Rival::None);
+    let strange = || StoreAnswer::Strange { tag: None, why: "delta".to_owned() };
+    let failed = || StoreAnswer::Failed { why: "no answer".to_owned() };
+    let found = || Rival::Found("delta".to_owned());
+    for (answer, is_rival, wanted) in [
+        (failed(), false, Rival::None),
+        (strange(), false, Rival::None),
+        (strange(), true, found()),
+        (failed(), false, found()),
+        (StoreAnswer::Missing, false, Rival::None),
+    ] {
+        seat.handle(&mut node, StoreResult::Answer(1, answer, is_rival));
+        assert_eq!(seat.report(clock::now(), None).rival, wanted);
+    }
+}
+
+#[test]
 fn a_trouble_keeps_the_time_of_its_beginning_until_it_ends() {
     let mut seat = seat();
     let since = |seat: &mut Seat, trouble: Option<&str>| {
@@ -107,7 +127,7 @@ fn only_a_record_that_knows_itself_keeps_the_servers_from_founding_a_cluster() {
         (strange(Some(Tag("1".into()))), true),
     ] {
         let what = format!("{answer:?}");
-        seat.handle(&mut node, StoreResult::Answer(1, answer));
+        seat.handle(&mut node, StoreResult::Answer(1, answer, false));
         assert_eq!(seat.is_unborn, is_unborn, "{what}");
     }
 }

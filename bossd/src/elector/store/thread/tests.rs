@@ -59,19 +59,19 @@ async fn a_record_that_one_server_has_written_is_found_by_the_other() {
         expected: expected.map(|tag| Tag(tag.into())),
         record: record.clone(),
     };
-    assert_eq!(ask(&store, &beta, StoreOrder::Read, &state).await, StoreAnswer::Missing);
+    assert_eq!(ask(&store, &beta, StoreOrder::Read, &state).await.0, StoreAnswer::Missing);
     let tag = Tag("1".into());
-    let written = ask(&store, &alpha, swap(None), &state).await;
+    let written = ask(&store, &alpha, swap(None), &state).await.0;
     assert_eq!(written, StoreAnswer::Swapped { tag: tag.clone() });
-    assert_eq!(ask(&store, &beta, swap(None), &state).await, StoreAnswer::Changed);
-    let found = ask(&store, &beta, StoreOrder::Read, &state).await;
+    assert_eq!(ask(&store, &beta, swap(None), &state).await.0, StoreAnswer::Changed);
+    let found = ask(&store, &beta, StoreOrder::Read, &state).await.0;
     assert_eq!(found, StoreAnswer::Found { tag: tag.clone(), record: record.clone() });
 
     // Only what belongs to another cluster has no tag, and cannot be replaced.
     let other = text(&authority, "beta", 8);
-    let foreign = ask(&store, &other, StoreOrder::Read, &state).await;
+    let foreign = ask(&store, &other, StoreOrder::Read, &state).await.0;
     assert!(matches!(foreign, StoreAnswer::Strange { tag: None, .. }), "{foreign:?}");
     store.object.replace(Some(Object { tag: "1".to_owned(), bytes: b"boss rec".to_vec() }));
-    let damaged = ask(&store, &beta, StoreOrder::Read, &state).await;
+    let damaged = ask(&store, &beta, StoreOrder::Read, &state).await.0;
     assert!(matches!(&damaged, StoreAnswer::Strange { tag: Some(it), .. } if *it == tag));
 }

@@ -40,9 +40,8 @@ impl Background {
             self.healths.of(node).is_some_and(|it| it.alarms.iter().any(|alarm| alarm.is_unsafe))
         };
         let alarmed = members.iter().map(|(node, _)| node).filter(is_alarmed).cloned().collect();
-        let strange = self.store.as_ref().filter(|store| store.is_strange);
-        let strange_record = strange.and_then(|store| store.view.trouble.clone());
-        MemberWarnings { full, other_lacks_store, alarmed, strange_record }
+        let rival = self.store.as_ref().map(|store| store.rival.clone()).unwrap_or_default();
+        MemberWarnings { full, other_lacks_store, alarmed, rival }
     }
 
     /// Returns whether another voter has found no record in the store, or an older one.
