@@ -90,8 +90,8 @@ impl Environment {
                 warn!(
                     message_id = journal::NOT_CLEANED_UP,
                     "an earlier bossd without --shadow has not demoted. When this service stops, its \
-                     clean-up runs those demote hooks and removes the virtual addresses. To prevent \
-                     that, see THE WAY BACK in boss-from-keepalived(7)"
+                     clean-up runs those demote hooks and removes the virtual addresses. So stop \
+                     keepalived on this server before bossd: see THE WAY BACK in boss-from-keepalived(7)"
                 );
             }
         }

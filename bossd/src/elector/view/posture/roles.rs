@@ -28,8 +28,9 @@ pub(super) fn too_many(status: &Status, found: &mut Vec<(Level, String)>) {
             let (name, left) = (&role.name, role.wanted);
             let plural = if count == 1 { "" } else { "s" };
             let is_away =
-                |it: &Member| it.kind != Kind::Witness && (!it.connected || it.drained.is_some());
-            let remedy = if status.members.iter().any(is_away) {
+                |it: &&Member| it.kind != Kind::Witness && (!it.connected || it.drained.is_some());
+            let away = status.members.iter().filter(is_away).count();
+            let remedy = if away >= (count - left) as usize {
                 "bring back the members that are drained or lost"
             } else {
                 "add members, or lower its count in [[role]] and run `bossctl apply`"

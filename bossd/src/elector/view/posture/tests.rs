@@ -125,6 +125,8 @@ fn a_role_for_more_members_than_there_are_is_degraded() {
     status.roles[0].share = "3".to_owned();
     expect(&status, Degraded, "3 members should have the role green, but only 1 can have it: add");
     status.members[1].connected = false;
+    assert!(judge(&status).reasons.concat().contains("can have it: add"), "beta is not enough");
+    status.roles[0].share = "2".to_owned();
     assert!(judge(&status).reasons.concat().contains("can have it: bring back"));
     status.shadow = true;
     assert!(!judge(&status).reasons.iter().any(|reason| reason.contains("green")));
