@@ -136,6 +136,8 @@ pub struct Driver {
     pub(super) authorities: Authorities,
     pub(super) unborn: bool,
     pub(super) lost_state: Option<LostState>,
+    /// M8: why this node does not help to found a cluster, as status says it.
+    pub(super) holds_back: Option<String>,
     pub(super) store: StoreMember,
     /// The last copy of the settings that the executor got.
     pub(super) copied: String,
@@ -228,6 +230,7 @@ impl Driver {
             authorities: Authorities::default(),
             unborn,
             lost_state,
+            holds_back: None,
             store,
             copied: String::new(),
             marker,

@@ -1,7 +1,8 @@
 //! M8: a node that was in a started cluster and has lost its state directory. It starts with the
 //! copy of the cluster's settings that it keeps beside its certificate. It founds no other cluster,
 //! except together with all other voters if they have lost theirs too. The duties here have that
-//! copy written, and look whether these voters are connected.
+//! copy written, and look whether these voters are connected. A new node founds none either
+//! while a member of its file has started without it.
 
 use std::path::PathBuf;
 
@@ -16,6 +17,8 @@ use crate::state::settings_copy::{self, SettingsCopy};
 
 /// What status says of such a node begins like this.
 pub(in crate::elector) const LOST: &str = "its state directory is lost";
+/// What status says of a new node that a started cluster does not list contains this.
+pub(in crate::elector) const NO_SECOND: &str = "which starts no second one";
 
 /// What a node starts with if it has lost its state directory.
 pub struct LostState {
@@ -25,8 +28,6 @@ pub struct LostState {
     pub(in crate::elector) is_listed: bool,
     /// The path of the copy.
     copy: PathBuf,
-    /// What status says.
-    told: Option<String>,
 }
 
 impl LostState {
@@ -41,7 +42,6 @@ impl LostState {
             is_listed: copy.cluster.is_some(),
             cluster: copy.cluster.unwrap_or_else(|| config.cluster.clone()),
             copy: settings_copy::path(&config.tls.certificate),
-            told: None,
         })
     }
 
@@ -49,7 +49,8 @@ impl LostState {
     fn waits_for(&self, missing: &[&str]) -> String {
         let copy = self.copy.display();
         let anew = format!(
-            "To start a new cluster instead, remove {copy} on all servers, and restart bossd there"
+            "To start a new cluster instead, stop bossd on all servers. Then empty the state directory and \
+             remove {copy} on all servers, and start bossd again"
         );
         if !self.is_listed {
             return format!(
@@ -66,14 +67,39 @@ impl LostState {
 }
 
 impl Driver {
-    /// Lets this node help to found a cluster if no voter has a state any more.
-    pub(super) fn judge_lost_state(&mut self, state: &ClusterState) {
-        let Some(lost) = &mut self.lost_state else { return };
-        if !state.is_unborn() {
+    /// Lets this node help to found a cluster, unless there may be one already.
+    pub(super) fn judge_founding(&mut self, state: &ClusterState) {
+        let why = if state.is_unborn() {
+            self.is_left_out(state).or_else(|| self.misses_voters(state))
+        } else {
             self.lost_state = None;
-            self.background.set_trouble(Part::State, None);
+            None
+        };
+        self.node.set_founds(why.is_none());
+        if why == self.holds_back {
             return;
         }
+        if let (Some(why), None) = (&why, &self.holds_back) {
+            warn!(message_id = journal::NOT_READMITTED, "{why}");
+        }
+        self.holds_back.clone_from(&why);
+        self.background.set_trouble(Part::State, why);
+        self.pictured = None;
+    }
+
+    /// Returns what to do if a member in the file of this voter has a cluster that does not list it.
+    fn is_left_out(&self, state: &ClusterState) -> Option<String> {
+        let me = self.background.me();
+        let other = self.peers.started_without_me().filter(|_| state.members.has_vote(me))?;
+        Some(format!(
+            "{other} runs a cluster without {me}, {NO_SECOND}. Add it there with `bossctl member add` \
+             or `bossctl apply`. If that cluster is gone for good, restart bossd on {me}"
+        ))
+    }
+
+    /// Returns what a node waits for that has lost its state, unless no voter has one any more.
+    fn misses_voters(&self, state: &ClusterState) -> Option<String> {
+        let lost = self.lost_state.as_ref()?;
         let me = self.background.me();
         let others = state.members.voting().filter(|name| *name != me).map(NodeId::as_str);
         // N6: a record with the state of the cluster ends this. One without it is like a voter that has
@@ -83,18 +109,7 @@ impl Driver {
             if store == Some(name) { self.store.founds() } else { self.peers.founds(name) }
         };
         let missing: Vec<_> = others.filter(|name| !founds(name)).collect();
-        let founds = lost.is_listed && missing.is_empty();
-        self.node.set_founds(founds);
-        let why = (!founds).then(|| lost.waits_for(&missing));
-        if why == lost.told {
-            return;
-        }
-        if let (Some(why), None) = (&why, &lost.told) {
-            warn!(message_id = journal::NOT_READMITTED, "{why}");
-        }
-        lost.told.clone_from(&why);
-        self.background.set_trouble(Part::State, why);
-        self.pictured = None;
+        (!lost.is_listed || !missing.is_empty()).then(|| lost.waits_for(&missing))
     }
 
     /// Has the settings and members of the cluster copied, if they have changed.
@@ -124,7 +139,6 @@ mod tests {
             cluster: background.config().cluster.clone(),
             is_listed,
             copy: "/etc/boss/tls/node.cluster".into(),
-            told: None,
         };
         let told = lost(true).waits_for(&["alpha", "gamma"]);
         assert!(told.starts_with(LOST) && told.contains("missing: alpha, gamma."), "{told}");

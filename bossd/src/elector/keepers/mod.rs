@@ -36,7 +36,7 @@ impl Driver {
         let now = clock::now();
         let state = Arc::clone(self.node.state());
         self.keep_roster(&state);
-        self.judge_lost_state(&state);
+        self.judge_founding(&state);
         let is_same = |last: &Arc<ClusterState>| Arc::ptr_eq(last, &state);
         if !self.last_state.as_ref().is_some_and(is_same) {
             self.follow_store();

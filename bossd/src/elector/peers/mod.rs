@@ -319,6 +319,14 @@ impl Peers {
         roster.peers.values().find_map(|peer| peer.state.refused_when_dialled())
     }
 
+    /// Returns a peer whose cluster has started without this node. It counts until it has accepted a
+    /// connection, also if it does not answer any more.
+    pub fn started_without_me(&self) -> Option<String> {
+        let roster = self.shared.roster();
+        let mut peers = roster.peers.iter();
+        peers.find(|(_, peer)| peer.state.has_started_without_me()).map(|(name, _)| name.clone())
+    }
+
     /// Lets new servers join from now on, while there are tokens for them.
     pub fn allow_joining(&self, joining: Joining) {
         // It is set only once, after the start.

@@ -13,7 +13,7 @@ use quinn::SendStream;
 use super::frame::Frame;
 use super::hello::{FOUNDS, Hello, MEMBERS, NOT_MEMBER};
 use super::roster::PeerHandle;
-use super::setback::Setback;
+use super::setback::{Setback, WAITS};
 use super::shared::PeerLayer;
 use super::{PeerEvent, wait};
 use crate::clock::now;
@@ -54,7 +54,7 @@ pub(super) async fn judge(
     let remedy = if shared.unborn.load(Ordering::Relaxed) {
         "add it to cluster.toml on every server, and restart bossd there".to_owned()
     } else {
-        format!("it waits to be added: `bossctl member add {name} {address}`")
+        format!("{WAITS}: `bossctl member add {name} {address}`")
     };
     let unknown = format!("{name} is not a member of cluster {cluster} as {me} knows it; {remedy}");
     if hello.unborn {

@@ -6,6 +6,9 @@ use quinn::{ConnectionError, VarInt};
 
 use super::way::unexplained;
 
+/// Only a member of a started cluster says this to a new node. That node relies on these words (M8).
+pub(super) const WAITS: &str = "it waits to be added";
+
 /// The reason why two electors are not connected.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Setback {
@@ -30,6 +33,11 @@ impl Setback {
     /// Returns whether the other node expected another member at the address of this node.
     pub(super) fn is_of_another_name(&self) -> bool {
         matches!(self, Self::RefusedByPeer(why) if why.contains(OTHER_NAME))
+    }
+
+    /// Returns whether the other node is in a cluster that has started without this one.
+    pub(super) fn is_of_a_started_cluster(&self) -> bool {
+        matches!(self, Self::RefusedByPeer(why) if why.contains(WAITS))
     }
 
     /// Returns whether the member that was dialled has answered, so that it is running. Another

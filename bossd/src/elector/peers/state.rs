@@ -79,6 +79,8 @@ struct ConnectionState {
     in_use: Option<InUse>,
     since: Moment,
     was_connected: bool,
+    /// The peer has refused this node as a new one, and has not accepted it since.
+    has_started_without_me: bool,
     /// The features in the last Hello.
     announced: Option<u64>,
     said: [Option<Setback>; 2],
@@ -113,6 +115,7 @@ impl PeerState {
             in_use: None,
             since: now(),
             was_connected: false,
+            has_started_without_me: false,
             announced: None,
             said: [None, None],
             lines: Allowance::new(LINES, BETWEEN_LINES, now()),
@@ -229,7 +232,7 @@ impl PeerState {
         if state.in_use.is_none() {
             state.since = now();
         }
-        state.was_connected = true;
+        (state.was_connected, state.has_started_without_me) = (true, false);
         state.announced = Some(next.features);
         state.said = [None, None];
         state.in_use.replace(next)
@@ -253,6 +256,7 @@ impl PeerState {
             // An attempt from before the peer connected. The log must not end with "not connected".
             return None;
         }
+        state.has_started_without_me |= state.in_use.is_none() && setback.is_of_a_started_cluster();
         let said = &mut state.said[direction as usize];
         let news = said.as_ref() != Some(setback);
         *said = Some(setback.clone());
@@ -262,6 +266,10 @@ impl PeerState {
     /// Returns why one side refused the last attempt to dial the peer, if the peer answered it.
     pub(super) fn refused_when_dialled(&self) -> Option<String> {
         self.lock().refusal(&self.name)
+    }
+
+    pub(super) fn has_started_without_me(&self) -> bool {
+        self.lock().has_started_without_me
     }
 
     /// Closes the connection after an invalid message. The link handles the rest.

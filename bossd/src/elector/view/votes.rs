@@ -3,7 +3,7 @@
 
 use control::model::{Kind, Member, Status};
 
-use crate::elector::keepers::lost_state::LOST;
+use crate::elector::keepers::lost_state::{LOST, NO_SECOND};
 
 /// Returns what to do while a majority is lost, or about the number of voters. Returns `None` if
 /// there is nothing to do.
@@ -52,7 +52,11 @@ pub(super) fn advice(status: &Status) -> Option<String> {
     let (missing, names) = (quorum.needed - quorum.connected, lost.join(", "));
     let some = if lost.len() > missing as usize { format!("{missing} of ") } else { String::new() };
     if !has_started {
-        if status.alarms.iter().any(|alarm| alarm.text.contains(LOST)) {
+        if status
+            .alarms
+            .iter()
+            .any(|alarm| alarm.text.contains(LOST) || alarm.text.contains(NO_SECOND))
+        {
             // That alarm says what to do.
             return None;
         }
@@ -109,6 +113,22 @@ fn without_way_back(status: &Status) -> String {
          a new record. {first} bossd on all servers but one that still has its state, and run `bossctl \
          force-new-cluster` there"
     )
+}
+
+/// Returns the problem of a voter that reaches a majority with new state directories. If that has started
+/// a new cluster, it counts on a vote that this voter never gives, and only this voter can tell it.
+pub(super) fn outvoted(status: &Status) -> Option<String> {
+    let me = &status.member(&status.node).filter(|me| me.voter && status.boss.is_none())?.name;
+    let is_new =
+        |it: &&Member| it.voter && it.store.is_none() && it.name != *me && has_other_state(it);
+    let new: Vec<_> = status.members.iter().filter(is_new).map(|it| it.name.as_str()).collect();
+    (new.len() >= status.quorum.needed as usize).then(|| {
+        format!(
+            "{me} gives no vote to {}, whose state directories are new. If they have a boss, stop bossd \
+             on {me}, empty its state directory, and start it again",
+            new.join(", ")
+        )
+    })
 }
 
 /// Returns the problem of an observer that reaches only voters with new state directories. If they have

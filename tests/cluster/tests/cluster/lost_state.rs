@@ -139,6 +139,61 @@ fn the_members_are_unsafe_while_the_founder_runs_with_the_state_of_its_time_alon
 }
 
 #[test]
+fn new_voters_found_no_cluster_beside_a_server_that_has_started_without_them() {
+    let mut bed = Bed::prepare(&three());
+    let file = bed.node(0).config();
+    let whole = fs::read_to_string(&file).expect("a file");
+    fs::write(&file, without(&whole, &["beta", "gamma"])).expect("ours");
+    bed.start_node(0).expect("started");
+    let boss = bed.boss();
+    fs::write(&file, whole).expect("ours");
+    for index in [1, 2] {
+        bed.start_node(index).expect("started");
+    }
+    bed.until("two servers that wait", |seen| {
+        let waits = |seen: &Seen| {
+            seen.status().is_some_and(|status| {
+                let told = status.posture.reasons.concat();
+                status.quorum.connected == 2 && told.contains("alpha runs a cluster without")
+            })
+        };
+        seen[1..].iter().all(waits).then_some(())
+    });
+    // They remember it.
+    bed.set_isolated(0, true);
+    renewals(&mut bed, &boss, 40);
+    assert!([1, 2].iter().all(|index| bed.status_of(*index).this.state_version.index == 0));
+    bed.set_isolated(0, false);
+
+    let apply = ["apply", "--yes", &file.display().to_string()].map(str::to_owned);
+    let (code, said) = ctl(&bed, 0, &apply.each_ref().map(String::as_str));
+    assert_eq!(code, Some(0), "{said}");
+    all_say(&mut bed, "SAFE", |status| status.posture.level == Level::Safe);
+    bed.judge(Some(&boss));
+}
+
+#[test]
+fn a_new_cluster_is_not_safe_while_a_voter_has_the_state_of_the_former_one() {
+    let mut bed = Bed::start(&three());
+    bed.boss();
+    let copies = [1, 2].map(|index| copy(&bed, index));
+    all_say(&mut bed, "SAFE", |status| status.posture.level == Level::Safe);
+    stop_all(&mut bed);
+    for (index, copy) in [1, 2].into_iter().zip(copies) {
+        remove_state(&bed, index);
+        fs::remove_file(copy).expect("ours");
+        bed.start_node(index).expect("started");
+    }
+    bed.until("a new cluster", |seen| seen[1].status()?.boss.as_ref().map(drop));
+    bed.start_node(0).expect("started");
+    bed.until("the remedy on a server of the new cluster", |seen| {
+        let posture = &seen[1].status()?.posture;
+        let is_told = posture.reasons.concat().contains("stop bossd on alpha, empty its state");
+        (is_told && posture.level != Level::Safe).then_some(())
+    });
+}
+
+#[test]
 fn removed_servers_with_new_disks_found_no_second_cluster() {
     let mut bed = Bed::start(&quick(&["alpha", "beta", "gamma", "delta", "epsilon"]));
     let boss = bed.boss();

@@ -10,7 +10,7 @@ use super::certificate::files_unused;
 use super::store_findings;
 use crate::config::{is_of_members, is_order};
 use crate::elector::view::roles::is_attached;
-use crate::elector::view::votes::former_cluster;
+use crate::elector::view::votes::{former_cluster, outvoted};
 
 /// Returns the problems of the node that answers, except its alarms. The other members receive them
 /// too.
@@ -51,7 +51,7 @@ pub fn of_this_node(status: &Status) -> Vec<(Level, String)> {
             ),
         ));
     }
-    found.extend(former_cluster(status).map(|text| (Degraded, text)));
+    found.extend(former_cluster(status).or_else(|| outvoted(status)).map(|text| (Degraded, text)));
     found.extend(store_findings::unusable(status));
     found.extend(store_findings::slow(status).filter(|(level, _)| *level == Degraded));
     found.extend(files_unused(status).map(|text| (Degraded, text)));
