@@ -215,11 +215,18 @@ pub struct Alarm {
 
 impl Status {
     /// Returns the command that adds a node. Two servers with a record in a store have no vote left.
-    pub fn command_to_add(&self, JoinCandidate { name, address, .. }: &JoinCandidate) -> String {
+    pub fn command_to_add(&self, candidate: &JoinCandidate) -> String {
+        let JoinCandidate { name, address, witness, .. } = candidate;
         let has_store = self.members.iter().any(|member| member.store.is_some());
         let votes = |it: &&Member| it.store.is_none() && (it.voter || it.returns_as.is_some());
         let is_full = has_store && self.members.iter().filter(votes).count() >= 2;
-        let kind = if is_full { " --kind observer" } else { "" };
+        let kind = if is_full {
+            " --kind observer"
+        } else if *witness {
+            " --kind witness"
+        } else {
+            ""
+        };
         format!("bossctl member add {name} {address}{kind}")
     }
 

@@ -138,8 +138,11 @@ fn a_node_that_waits_to_be_added_is_shown_with_the_command() {
         name: "delta".to_owned(),
         address: "10.0.0.4:26770".to_owned(),
         version: None,
+        witness: true,
         last_seen_ms: 1_000,
     });
+    assert!(status(&growing, false).contains(" witness\n"));
+    growing.candidates[0].witness = false;
     let text = status(&growing, false);
     let line = "\nnew      delta waits to be added: bossctl member add delta 10.0.0.4:26770\n";
     assert!(text.contains(line), "{text}");

@@ -369,7 +369,8 @@ impl Driver {
             }
             // It may have been added since it tried to connect.
             PeerEvent::Candidate { name, .. } if self.is_member(&name) => {}
-            PeerEvent::Candidate { name, address, version, can_join } => {
+            PeerEvent::Candidate { name, address, version, can_join, is_witness } => {
+                self.background.note_candidate(&name, &address, version.clone(), Some(is_witness));
                 self.handle_candidate(name, &address, version, can_join);
                 self.pictured = None;
             }

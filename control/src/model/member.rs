@@ -133,6 +133,9 @@ pub struct JoinCandidate {
     pub address: String,
     /// The version of its bossd; `None` if it has not reported this.
     pub version: Option<String>,
+    /// It is a witness in its own file.
+    #[serde(default)]
+    pub witness: bool,
     /// The time since it last tried to connect or announced itself.
     pub last_seen_ms: u64,
 }

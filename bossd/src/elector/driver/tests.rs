@@ -341,7 +341,13 @@ async fn a_server_that_was_added_since_it_tried_to_connect_is_no_candidate() {
     driver.finish_iteration();
     let mut candidates_after = |name: &str| {
         let (name, address) = (name.to_owned(), "192.0.2.1:26770".to_owned());
-        driver.handle_peer(PeerEvent::Candidate { name, address, version: None, can_join: false });
+        driver.handle_peer(PeerEvent::Candidate {
+            name,
+            address,
+            version: None,
+            can_join: false,
+            is_witness: false,
+        });
         driver.pictured = None;
         driver.finish_iteration();
         driver.pictures.borrow().status().candidates.len()

@@ -72,7 +72,7 @@ impl Driver {
         // A server that was removed does not wait to be added.
         if server.can_join {
             let version = Some(server.version.clone());
-            self.background.note_candidate(node, &address.to_string(), version);
+            self.background.note_candidate(node, &address.to_string(), version, None);
         }
         if is_logged {
             info!(
@@ -92,7 +92,6 @@ impl Driver {
         version: Option<String>,
         can_join: bool,
     ) {
-        self.background.note_candidate(&node, address, version.clone());
         if let (Ok(address), Some(version)) = (address.parse(), version) {
             self.add_observer(&AnnouncedServer { node, address, version, can_join }, true);
         }

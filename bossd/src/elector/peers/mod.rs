@@ -124,6 +124,8 @@ pub enum PeerEvent {
         version: Option<String>,
         /// It knows how members change, and has no vote in its own file.
         can_join: bool,
+        /// It is a witness in its own file.
+        is_witness: bool,
     },
     /// A node with a committed cluster state has tried to connect, and is not in this node's list.
     /// It was removed, or another member has a newer list with it. Reported like a candidate.

@@ -51,17 +51,22 @@ pub(super) async fn judge(
     let (name, settings) = (&hello.node, &shared.settings);
     let address = SocketAddr::new(address.ip().to_canonical(), address.port()).to_string();
     let (me, cluster) = (&settings.me, &settings.cluster);
+    let is_witness =
+        hello.canonical.lines().any(|it| it == format!("member.{name}.kind = witness"));
     let remedy = if shared.unborn.load(Ordering::Relaxed) {
         "add it to cluster.toml on every server, and restart bossd there".to_owned()
     } else {
-        format!("{WAITS}: `bossctl member add {name} {address}`")
+        let kind = if is_witness { " --kind witness" } else { "" };
+        format!("{WAITS}: `bossctl member add {name} {address}{kind}`")
     };
     let unknown = format!("{name} is not a member of cluster {cluster} as {me} knows it; {remedy}");
     if hello.unborn {
         if shared.newcomers.is_news(name, hello.unborn, now()) {
             let (name, version) = (name.clone(), hello.release());
             let can_join = hello.features & MEMBERS != 0 && hello.features & FOUNDS == 0;
-            shared.emit(PeerEvent::Candidate { name, address, version, can_join }).await;
+            shared
+                .emit(PeerEvent::Candidate { name, address, version, can_join, is_witness })
+                .await;
         }
         return Err(Setback::Refused(unknown));
     }

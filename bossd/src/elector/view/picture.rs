@@ -317,8 +317,14 @@ impl Background {
     }
 
     /// Handles an attempt to connect or an announcement by a node that waits to be added.
-    pub fn note_candidate(&mut self, name: &str, address: &str, version: Option<String>) {
-        self.candidates.note(clock::now(), name, address, version);
+    pub fn note_candidate(
+        &mut self,
+        name: &str,
+        address: &str,
+        version: Option<String>,
+        is_witness: Option<bool>,
+    ) {
+        self.candidates.note(clock::now(), name, address, version, is_witness);
     }
 
     /// Records that the timer fired this late.

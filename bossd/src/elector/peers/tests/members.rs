@@ -152,7 +152,7 @@ async fn a_new_node_is_reported_once_with_its_address_and_reads_how_to_add_it() 
     let version = Some(env!("CARGO_PKG_VERSION").to_owned());
     // It has a vote in its own file.
     let (name, can_join) = ("beta".to_owned(), false);
-    let candidate = PeerEvent::Candidate { name, address, version, can_join };
+    let candidate = PeerEvent::Candidate { name, address, version, can_join, is_witness: false };
     assert_eq!(alpha.event().await, candidate);
     beta.refused(&command).await;
     alpha.refused(&command).await;
@@ -160,6 +160,17 @@ async fn a_new_node_is_reported_once_with_its_address_and_reads_how_to_add_it() 
     let before = attempts();
     until(|| attempts() >= before + 2).await;
     assert!(alpha.events.try_recv().is_err(), "reported again");
+}
+
+#[tokio::test]
+async fn a_new_witness_is_not_to_be_added_as_a_voter() {
+    let cluster = Cluster::of(&["alpha", "beta"]);
+    let mut alpha = Node::start(without(&cluster, "alpha", "beta"));
+    let canonical = "member.beta.kind = witness\n".to_owned();
+    let mut beta =
+        Node::start(PeerSettings { unborn: true, canonical, ..cluster.settings("beta") });
+    assert!(matches!(alpha.event().await, PeerEvent::Candidate { is_witness: true, .. }));
+    beta.refused(" --kind witness`").await;
 }
 
 /// M8: without this event, the only voter of a file would found a second cluster.

@@ -14,13 +14,24 @@ pub(super) struct Candidates(BTreeMap<String, Knock>);
 struct Knock {
     address: String,
     version: Option<String>,
+    is_witness: bool,
     at: Moment,
 }
 
 impl Candidates {
-    /// Handles a sign of life of a node. If there are too many, the oldest is forgotten.
-    pub(super) fn note(&mut self, now: Moment, name: &str, address: &str, version: Option<String>) {
-        let knock = Knock { address: address.to_owned(), version, at: now };
+    /// Handles a sign of life of a node. If there are too many, the oldest is forgotten. An announcement
+    /// does not tell whether it `is_witness`.
+    pub(super) fn note(
+        &mut self,
+        now: Moment,
+        name: &str,
+        address: &str,
+        version: Option<String>,
+        is_witness: Option<bool>,
+    ) {
+        let is_witness =
+            is_witness.or_else(|| Some(self.0.get(name)?.is_witness)).unwrap_or_default();
+        let knock = Knock { address: address.to_owned(), version, is_witness, at: now };
         self.0.insert(name.to_owned(), knock);
         if self.0.len() > MOST {
             let oldest = self.0.iter().max_by_key(|(_, knock)| knock.at.elapsed(now));
@@ -43,6 +54,7 @@ impl Candidates {
                 name: name.clone(),
                 address: knock.address.clone(),
                 version: knock.version.clone(),
+                witness: knock.is_witness,
                 last_seen_ms: knock.at.elapsed(now).as_millis(),
             })
             .collect()
@@ -62,12 +74,15 @@ mod tests {
     fn a_candidate_is_shown_while_it_knocks_and_until_it_is_a_member() {
         let at = |seconds| Moment::default().plus(Span::from_secs(seconds));
         let mut candidates = Candidates::default();
-        candidates.note(at(0), "delta", "10.0.0.4:26770", Some("0.2.0".to_owned()));
+        for is_witness in [Some(true), None] {
+            candidates.note(at(0), "delta", "10.0.0.4:26770", Some("0.2.0".to_owned()), is_witness);
+        }
         let shown = candidates.shown(at(3));
         let delta = JoinCandidate {
             name: "delta".to_owned(),
             address: "10.0.0.4:26770".to_owned(),
             version: Some("0.2.0".to_owned()),
+            witness: true,
             last_seen_ms: 3_000,
         };
         assert_eq!(shown, [delta]);
@@ -75,7 +90,7 @@ mod tests {
         candidates.retain(|name| name != "delta");
         assert!(candidates.shown(at(3)).is_empty());
         for n in 0..100 {
-            candidates.note(at(n), &format!("n{n}"), "10.0.0.5:26770", None);
+            candidates.note(at(n), &format!("n{n}"), "10.0.0.5:26770", None, None);
         }
         let names: Vec<_> = candidates.shown(at(100)).into_iter().map(|it| it.name).collect();
         assert!(names.len() == MOST && names.contains(&"n99".to_owned()), "{names:?}");

@@ -64,7 +64,8 @@ pub(super) fn removed(status: &Status) -> Option<String> {
     status.member(node).is_none().then(|| {
         format!(
             "{node} is not a member of cluster {cluster} any more, so this shows its last view of the \
-             cluster: to add it again, run `bossctl member add {node} ADDRESS` on a member; \
+             cluster: to add it again, run `bossctl member add {node} ADDRESS` on a member, \
+             with --kind unless it is to be a voter; \
              otherwise stop bossd here with `systemctl disable --now bossd`"
         )
     })
