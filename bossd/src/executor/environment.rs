@@ -91,7 +91,7 @@ impl Environment {
                     message_id = journal::NOT_CLEANED_UP,
                     "an earlier bossd without --shadow has not demoted. When this service stops, its \
                      clean-up runs those demote hooks and removes the virtual addresses. So stop \
-                     keepalived on this server before bossd: see THE WAY BACK in boss-from-keepalived(7)"
+                     keepalived on this server before bossd: see SHADOW MODE in bossd(8)"
                 );
             }
         }

@@ -70,7 +70,7 @@ pub enum TlsError {
     },
     /// The certificate names another node or cluster.
     #[error("{path}: is for {found}, but this is {expected}; issue one with `bossctl ca issue \
-             {node}`", path = path.display())]
+             {node}`, or correct the name in the configuration", path = path.display())]
     OtherName {
         path: PathBuf,
         /// The identity in the certificate.

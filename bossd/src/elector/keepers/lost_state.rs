@@ -50,7 +50,7 @@ impl LostState {
         let copy = self.copy.display();
         let anew = format!(
             "To start a new cluster instead, stop bossd on all servers. Then empty the state directory and \
-             remove {copy} on all servers, and start bossd again"
+             remove {copy} on all servers, delete a record in a store too, and start bossd again"
         );
         if !self.is_listed {
             return format!(
@@ -93,7 +93,8 @@ impl Driver {
         let other = self.peers.started_without_me().filter(|_| state.members.has_vote(me))?;
         Some(format!(
             "{other} runs a cluster without {me}, {NO_SECOND}. Add it there with `bossctl member add` \
-             or `bossctl apply`. If that cluster is gone for good, restart bossd on {me}"
+             or `bossctl apply`. If that cluster is gone for good, stop bossd on {other}, and then \
+             restart it on {me}"
         ))
     }
 

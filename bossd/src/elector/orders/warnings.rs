@@ -96,9 +96,10 @@ impl MemberWarnings {
             }
             Rival::Found(why) => {
                 let text = format!(
-                    "the store has a record, by which another server could be boss: {why}. Only if all \
-                     other servers are off for good, delete the record, and wait five seconds. If the \
-                     store is lost too, restart bossd here"
+                    "this cluster may have gone on without this server, and have a boss: the store has \
+                     a record that this server cannot use ({why}). Only if all other servers are off for \
+                     good, delete the record, and wait five seconds. If the store is lost too, restart \
+                     bossd here"
                 );
                 Some(Refusal::new(RefusalKind::Refused, text))
             }

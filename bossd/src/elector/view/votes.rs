@@ -115,14 +115,16 @@ fn without_way_back(status: &Status) -> String {
     )
 }
 
-/// Returns the problem of a voter that reaches a majority with new state directories. If that has started
+/// Returns the problem of a voter that has lost its quorum to new state directories. If these have started
 /// a new cluster, it counts on a vote that this voter never gives, and only this voter can tell it.
 pub(super) fn outvoted(status: &Status) -> Option<String> {
     let me = &status.member(&status.node).filter(|me| me.voter && status.boss.is_none())?.name;
     let is_new =
         |it: &&Member| it.voter && it.store.is_none() && it.name != *me && has_other_state(it);
     let new: Vec<_> = status.members.iter().filter(is_new).map(|it| it.name.as_str()).collect();
-    (new.len() >= status.quorum.needed as usize).then(|| {
+    let (voters, needed) = (status.quorum.voters as usize, status.quorum.needed as usize);
+    // The files, by which they found a cluster, may list fewer voters than this one knows.
+    (new.len() >= 2 && voters.saturating_sub(new.len()) < needed).then(|| {
         format!(
             "{me} gives no vote to {}, whose state directories are new. If they have a boss, stop bossd \
              on {me}, empty its state directory, and start it again",
@@ -288,6 +290,22 @@ mod tests {
             node.clone_into(&mut status.node);
             let told = advice(&status).expect("told");
             assert!(told.contains(wanted), "{told}");
+        }
+    }
+
+    #[test]
+    fn a_voter_is_outvoted_only_if_the_other_state_directories_cost_the_quorum() {
+        for (names, needed, wanted) in [
+            (&["a", "b", "c"][..], 2, true),
+            (&["a", "b", "c", "d"], 3, true),
+            (&["a", "b", "c", "d", "e"], 3, false),
+        ] {
+            let mut status = status(names, 3);
+            (status.node, status.boss, status.quorum.needed) = ("a".to_owned(), None, needed);
+            status.members[1].vote_lost = Some(OTHER_STATE.to_owned());
+            assert_eq!(outvoted(&status), None, "one cannot start a cluster of several");
+            status.members[2].vote_lost = Some(OTHER_STATE.to_owned());
+            assert_eq!(outvoted(&status).is_some(), wanted, "{names:?}");
         }
     }
 

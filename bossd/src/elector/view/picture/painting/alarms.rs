@@ -12,8 +12,9 @@ use crate::ipc::Part;
 /// Returns the alarm about a member that runs a cluster of its own (M8).
 fn second_cluster(member: &str) -> String {
     format!(
-        "{member} runs a second cluster, and may be boss there: stop bossd on {member} now. Then \
-         see \"Replacing a server\" in bossd(8)"
+        "{member} runs a second cluster, and may be boss there: stop bossd on {member} now. If \
+         that one is the original cluster, stop the servers of this one instead. Then see \"Replacing \
+         a server\" in bossd(8)"
     )
 }
 
