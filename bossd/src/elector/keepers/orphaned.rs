@@ -46,11 +46,13 @@ impl Driver {
             );
             self.clean_up(cleaned, Span::ZERO);
         } else {
-            let shadow = if self.background.config().node.shadow { " --shadow" } else { "" };
+            let is_shadow = self.background.config().node.shadow;
+            let command =
+                if is_shadow { "`bossd --clean-up --shadow`" } else { "`bossd --clean-up`" };
             let text = format!(
                 "the executor is gone, and its effects may still be active: a lease that it still \
                  has is held until its stand-in or the service manager has cleaned up. If neither \
-                 does, run `bossd --clean-up{shadow}` as root, then start bossd again. {BY_HAND}"
+                 does, run {command} as root, then start bossd again. {BY_HAND}"
             );
             error!(message_id = journal::NOT_CLEANED_UP, "{text}");
             self.background.alarm = Some(text);
