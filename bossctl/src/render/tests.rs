@@ -146,7 +146,7 @@ fn a_node_that_waits_to_be_added_is_shown_with_the_command() {
     let text = status(&growing, false);
     let line = "\nnew      delta waits to be added: bossctl member add delta 10.0.0.4:26770\n";
     assert!(text.contains(line), "{text}");
-    assert!(!text.contains(" observer\n"), "{text}");
+    assert!(!text.contains(" observer\n") && !text.contains(" witness\n"), "{text}");
     growing.members[2].store = Some(control::model::StoreStatus::default());
     assert!(status(&growing, false).contains(" observer\n"));
 }
