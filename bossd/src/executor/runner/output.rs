@@ -4,10 +4,12 @@
 use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::convert::Infallible;
+use std::pin::pin;
 
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::unix::pipe;
 use tokio::process::Child;
+use tokio::task::yield_now;
 
 use super::{gate, unit_name};
 use crate::clock;
@@ -44,19 +46,24 @@ impl Pipes {
 
 /// The last lines of a hook's output, to explain a failure.
 #[derive(Debug, Default)]
-pub(super) struct LastLines(RefCell<VecDeque<String>>);
+pub(super) struct LastLines(RefCell<VecDeque<Vec<u8>>>);
 
 impl LastLines {
-    fn add(&self, line: &str) {
-        let mut lines = self.0.borrow_mut();
-        if lines.len() == LAST_LINES {
-            lines.pop_front();
+    /// Only copies the bytes, because each line of a flood comes here.
+    fn add(&self, line: &[u8]) {
+        if line.iter().all(|byte| *byte == b' ' || byte.is_ascii_control()) {
+            return;
         }
-        lines.push_back(line.chars().take(OF_A_LAST_LINE).collect());
+        let mut lines = self.0.borrow_mut();
+        let oldest = if lines.len() == LAST_LINES { lines.pop_front() } else { None };
+        let mut kept = oldest.unwrap_or_default();
+        line.clone_into(&mut kept);
+        lines.push_back(kept);
     }
 
     pub(super) fn take(self) -> Vec<String> {
-        self.0.into_inner().into()
+        let short = |line: &Vec<u8>| printable(line).chars().take(OF_A_LAST_LINE).collect();
+        self.0.into_inner().iter().map(short).collect()
     }
 }
 
@@ -90,7 +97,11 @@ impl<'a> Output<'a> {
 
     /// Keeps data moving through the pipes while the hook runs.
     pub(super) async fn pump_for_ever(&mut self) -> Infallible {
-        self.pump().await;
+        while self.is_open() {
+            self.pump_once().await;
+            // A full pipe is always ready. The loop that ends the permit in time must get its turn.
+            yield_now().await;
+        }
         std::future::pending().await
     }
 
@@ -99,11 +110,20 @@ impl<'a> Output<'a> {
     /// that.
     pub(super) async fn drain(mut self) -> Option<String> {
         self.stdin = None;
-        tokio::select! {
-            // Biased, so that on a busy host the available output is read even if the time is over.
-            biased;
-            () = self.pump() => {}
-            _ = clock::pause(DRAIN) => {}
+        let mut time_is_over = pin!(clock::pause(DRAIN));
+        for _ in 0..LAST_READS {
+            if !self.is_open() {
+                break;
+            }
+            let count = tokio::select! {
+                // Biased, so that on a busy host the available output is read even if the time is over.
+                biased;
+                count = self.pump_once() => count,
+                _ = &mut time_is_over => break,
+            };
+            if count == BUFFER {
+                yield_now().await;
+            }
         }
         self.stdout.lines.finish(&mut self.log);
         self.stderr.lines.finish(&mut self.log);
@@ -116,18 +136,22 @@ impl<'a> Output<'a> {
         self.log.refusal
     }
 
-    /// Runs until all pipes are closed.
-    async fn pump(&mut self) {
-        while self.stdin.is_some() || self.stdout.pipe.is_some() || self.stderr.pipe.is_some() {
-            tokio::select! {
-                // Biased, so that a flood on stdout does not use up the limit before an error on
-                // stderr is read.
-                biased;
-                () = feed(&mut self.stdin, &mut self.facts) => {}
-                count = self.stderr.read() => self.stderr.take(count, &mut self.log),
-                count = self.stdout.read() => self.stdout.take(count, &mut self.log),
-            }
-        }
+    fn is_open(&self) -> bool {
+        self.stdin.is_some() || self.stdout.pipe.is_some() || self.stderr.pipe.is_some()
+    }
+
+    /// Writes or reads once. Returns how many bytes were read.
+    async fn pump_once(&mut self) -> usize {
+        let (stream, count) = tokio::select! {
+            // Biased, so that a flood on stdout does not use up the limit before an error on
+            // stderr is read.
+            biased;
+            () = feed(&mut self.stdin, &mut self.facts) => return 0,
+            count = self.stderr.read() => (&mut self.stderr, count),
+            count = self.stdout.read() => (&mut self.stdout, count),
+        };
+        stream.take(count, &mut self.log);
+        count
     }
 }
 
@@ -187,6 +211,10 @@ struct LineSplitter {
 
 impl LineSplitter {
     fn take(&mut self, bytes: &[u8], sink: &mut impl LineSink) {
+        // This search is much faster than the split.
+        if self.truncated && !bytes.contains(&b'\n') {
+            return;
+        }
         for part in bytes.split_inclusive(|byte| *byte == b'\n') {
             let (text, complete) = match part.split_last() {
                 Some((b'\n', text)) => (text, true),
@@ -249,28 +277,27 @@ impl OutputLog<'_> {
 
 impl LineSink for OutputLog<'_> {
     fn line(&mut self, line: &[u8]) {
-        let text = String::from_utf8_lossy(line);
         if self.written == 0
-            && let Some(why) = text.strip_prefix(gate::REFUSAL)
+            && let Some(why) = String::from_utf8_lossy(line).strip_prefix(gate::REFUSAL)
         {
             self.refusal = Some(why.to_owned());
             return;
         }
-        // Control characters are replaced, so that the output of a hook cannot move the cursor of a
-        // reader.
-        let safe: String =
-            text.chars().map(|c| if c.is_control() && c != '\t' { ' ' } else { c }).collect();
-        let line = safe.trim_end();
-        if !line.is_empty() {
-            self.last_lines.add(line);
-        }
+        self.last_lines.add(line);
         if self.written == MAX_LINES {
             self.dropped += 1;
             return;
         }
         self.written += 1;
-        self.write(line);
+        self.write(&printable(line));
     }
+}
+
+/// Replaces control characters, so that the output of a hook cannot move the cursor of a reader.
+fn printable(line: &[u8]) -> String {
+    let safe = |c: char| if c.is_control() && c != '\t' { ' ' } else { c };
+    let text: String = String::from_utf8_lossy(line).chars().map(safe).collect();
+    text.trim_end().to_owned()
 }
 
 /// The longest line in the log: enough for a message, too short for a dump.
@@ -287,12 +314,74 @@ const OF_A_LAST_LINE: usize = 200;
 /// The size of one read.
 const BUFFER: usize = 8 * 1024;
 
+/// The most reads after the end of a hook. They empty two pipes of 1 MiB, the most that a user may
+/// ask for. More than that comes from a child that goes on writing.
+const LAST_READS: usize = 2 * 1024 * 1024 / BUFFER;
+
 /// The output of a hook is already in the pipe when it ends. This is only the time to read it.
 const DRAIN: Span = Span::from_millis(5);
 
 #[cfg(test)]
 mod tests {
+    use std::cell::Cell;
+    use std::pin::Pin;
+    use std::rc::Rc;
+    use std::task::{Context, Poll};
+
+    use tokio::io::ReadBuf;
+
     use super::*;
+    use crate::hooks::plan::tests::call_of;
+
+    /// A pipe that is full of line ends for this many more reads, and then stays open.
+    struct Flood(Rc<Cell<usize>>);
+
+    impl AsyncRead for Flood {
+        fn poll_read(
+            self: Pin<&mut Self>,
+            _: &mut Context<'_>,
+            buffer: &mut ReadBuf<'_>,
+        ) -> Poll<std::io::Result<()>> {
+            let Some(left) = self.0.get().checked_sub(1) else { return Poll::Pending };
+            self.0.set(left);
+            buffer.put_slice(&vec![b'\n'; buffer.remaining()]);
+            Poll::Ready(Ok(()))
+        }
+    }
+
+    fn writing(stdout: impl AsyncRead + Unpin + 'static) -> Pipes {
+        Pipes { stdin: None, stdout: Some(Box::new(stdout)), stderr: None }
+    }
+
+    #[tokio::test]
+    async fn a_flood_lets_the_executor_go_on_after_each_read() {
+        let (call, last_lines) = (call_of("50-job"), LastLines::default());
+        let left = Rc::new(Cell::new(10));
+        let mut output = Output::of(writing(Flood(left.clone())), &call, None, &last_lines);
+        let mut pump = pin!(output.pump_for_ever());
+        for expected in [9, 8, 7] {
+            let polled = std::future::poll_fn(|context| Poll::Ready(pump.as_mut().poll(context)));
+            assert!(polled.await.is_pending());
+            assert_eq!(left.get(), expected);
+        }
+    }
+
+    #[tokio::test]
+    async fn the_end_of_a_hook_does_not_wait_for_a_child_that_floods() {
+        let (call, last_lines) = (call_of("50-job"), LastLines::default());
+        let left = Rc::new(Cell::new(LAST_READS + 5));
+        Output::of(writing(Flood(left.clone())), &call, None, &last_lines).drain().await;
+        assert_eq!(left.get(), 5);
+    }
+
+    #[tokio::test]
+    async fn the_last_lines_after_a_flood_explain_a_failure() {
+        let (call, last_lines) = (call_of("50-job"), LastLines::default());
+        let long = "\u{e4}".repeat(OF_A_LAST_LINE + 1);
+        let text = format!("{}{long}\nno\x1b[2Jdisk \r\n\r\n \nend", "flood\n".repeat(10_000));
+        Output::of(writing(std::io::Cursor::new(text)), &call, None, &last_lines).drain().await;
+        assert_eq!(last_lines.take(), [&long[..2 * OF_A_LAST_LINE], "no [2Jdisk", "end"]);
+    }
 
     impl LineSink for Vec<String> {
         fn line(&mut self, line: &[u8]) {
