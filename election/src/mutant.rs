@@ -270,6 +270,8 @@ mutants! {
     G5IgnoresMark,
     /// G6: a member gets a role before the one that had it has given it up.
     G6GivesAtOnce,
+    /// G6: an entry goes with the version that marks it, although no member has seen the mark.
+    G6TrustsNextMark,
     /// N1: a write of the record repeats its count and nonce.
     N1RepeatsContent,
     /// N2: the record votes although it has promised another node not to.

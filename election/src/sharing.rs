@@ -175,6 +175,7 @@ impl Node {
         let is_bound = member.is_some_and(|it| it.incarnation == Some(entry.incarnation));
         // A drain puts the mark into the next version, which no member has seen yet.
         let is_marked = self.hard.state.roles.given.get(node).is_some_and(|it| it.ending);
+        let is_marked = is_marked || (entry.ending && self.sabotage.is(Mutant::G6TrustsNextMark));
         (is_marked && is_bound && has_given_up())
             || self.right_ends(node).over_when_both(now)
             || self.sabotage.is(Mutant::G6GivesAtOnce)

@@ -321,8 +321,8 @@ impl Peers {
         roster.peers.values().find_map(|peer| peer.state.refused_when_dialled())
     }
 
-    /// Returns a peer whose cluster has started without this node. It counts until it has accepted a
-    /// connection, also if it does not answer any more.
+    /// Returns a peer whose cluster has started without this node. It counts until it connects without
+    /// a cluster state, also if it does not answer any more.
     pub fn started_without_me(&self) -> Option<String> {
         let roster = self.shared.roster();
         let mut peers = roster.peers.iter();

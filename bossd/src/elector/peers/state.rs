@@ -13,6 +13,7 @@ use tokio::sync::{Notify, watch};
 
 use super::cutoff::CutOff;
 use super::elsewhere::Elsewhere;
+use super::hello::FOUNDS;
 use super::lines::BETWEEN_LINES;
 use super::setback::{ENDED, MALFORMED, REFUSED, Setback};
 use super::wire::is_report;
@@ -79,7 +80,7 @@ struct ConnectionState {
     in_use: Option<InUse>,
     since: Moment,
     was_connected: bool,
-    /// The peer has refused this node as a new one, and has not accepted it since.
+    /// The peer has refused this node as a new one, and has had a cluster state since.
     has_started_without_me: bool,
     /// The features in the last Hello.
     announced: Option<u64>,
@@ -232,7 +233,9 @@ impl PeerState {
         if state.in_use.is_none() {
             state.since = now();
         }
-        (state.was_connected, state.has_started_without_me) = (true, false);
+        state.was_connected = true;
+        // A connection is no cluster state yet: it can be lost before that arrives.
+        state.has_started_without_me &= next.features & FOUNDS == 0;
         state.announced = Some(next.features);
         state.said = [None, None];
         state.in_use.replace(next)

@@ -185,6 +185,22 @@ async fn a_new_node_is_reported_again_as_soon_as_its_cluster_has_started() {
     while !matches!(alpha.event().await, PeerEvent::Unlisted { .. }) {}
 }
 
+/// M8: the connection can be lost before the cluster state arrives.
+#[tokio::test]
+async fn a_new_node_remembers_a_started_cluster_until_its_member_has_no_state_either() {
+    let cluster = Cluster::of(&["alpha", "beta"]);
+    let new = |name| PeerSettings { unborn: true, founds: true, ..cluster.settings(name) };
+    let mut alpha = Node::start(without(&cluster, "alpha", "beta"));
+    let mut beta = Node::start(new("beta"));
+    beta.refused("it waits to be added").await;
+    alpha.peers.set_members(cluster.settings("alpha").members);
+    beta.connected("alpha").await;
+    assert_eq!(beta.peers.started_without_me().as_deref(), Some("alpha"));
+    alpha.peers.close("bossd stops").await;
+    let _alpha = Node::start(PeerSettings { listen: free_address(), ..new("alpha") });
+    until(|| beta.peers.started_without_me().is_none()).await;
+}
+
 #[tokio::test]
 async fn an_observer_dials_only_members_with_a_vote_and_accepts_all() {
     let cluster = Cluster::of(&["alpha", "beta", "gamma"]);
