@@ -5,14 +5,16 @@ mod own_addresses;
 
 use std::fmt::Write as _;
 use std::io::{self, Write as _};
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use crate::args::Checking;
-use crate::config::{Clashes, HooksConfig};
+use crate::config::{Clashes, Config, HooksConfig};
 use crate::executor::followers::outlived;
 use crate::executor::network;
 use crate::executor::{store_files, tls_files};
 use crate::hooks::report::{HooksReport, report};
+use crate::hooks::{startable, trust};
 use crate::state::own_address::with_own_address;
 use crate::state::settings_copy;
 use crate::{config, sys, sysexits};
@@ -49,6 +51,9 @@ pub fn run(path: &Path, how: &Checking) -> u8 {
     if let Some((target, what)) = (!how.elsewhere).then(|| outlived(&config)).flatten() {
         let _ = writeln!(text, "  {target:<22} {what}");
     }
+    if let Some(why) = (!how.elsewhere).then(|| unusable_fence(&config)).flatten() {
+        let _ = writeln!(text, "\nwarning\n  [fence] would fail, so a failover would wait: {why}");
+    }
     match tls_files::report(&config, how.elsewhere) {
         // Certificates on this machine belong to something else.
         _ if other.is_some() => {}
@@ -82,6 +87,18 @@ pub fn run(path: &Path, how: &Checking) -> u8 {
     }
     print_error(&wrong.join("\n"));
     sysexits::CONFIG
+}
+
+/// Returns why the program of `[fence]` cannot run. The cluster is safe without it.
+fn unusable_fence(config: &Config) -> Option<String> {
+    let program = Path::new(config.fence.as_ref()?.argv.first()?);
+    if let Err(why) = trust::check(program) {
+        return Some(why.to_string());
+    }
+    if !program.metadata().is_ok_and(|file| file.is_file() && file.mode() & 0o111 != 0) {
+        return Some(format!("{0} is not an executable file; run chmod +x {0}", program.display()));
+    }
+    startable::check(program).err().map(|why| why.to_string())
 }
 
 /// Returns the beginning of the report. `other` is the member that is checked in place of this machine.

@@ -100,6 +100,22 @@ fn shell(name: &str, script: &str, more: &str) -> String {
 }
 
 #[tokio::test]
+async fn a_check_that_prints_a_long_page_succeeds() {
+    let mut worker = Worker::start(&shell("page", "seq 100000", "interval = \"1h\""));
+    assert_eq!(worker.next().await.state, CheckState::Ok);
+}
+
+#[tokio::test]
+async fn a_check_that_ignores_sigterm_fails_before_it_is_killed() {
+    let script = "trap '' TERM; echo $$ >@/deaf; exec sleep 600";
+    let mut worker = Worker::start(&shell("deaf", script, "interval = \"1h\"\ntimeout = \"1s\""));
+    let pid = worker.pid("deaf").await;
+    let check = worker.next().await;
+    assert_eq!(check.said.as_deref(), Some("did not end within 1000 ms"));
+    assert!(is_alive(&pid), "the verdict has waited for SIGKILL");
+}
+
+#[tokio::test]
 async fn a_check_that_goes_wrong_is_named_and_costs_the_others_nothing() {
     let missing = "[[check]]\nname = \"missing\"\nrun = [\"/nothing/here\"]\n";
     let seldom = "interval = \"1h\"";
@@ -122,7 +138,7 @@ async fn a_check_that_goes_wrong_is_named_and_costs_the_others_nothing() {
     }
     for (name, state, said) in [
         ("hangs", CheckState::Failing, "within 200 ms"),
-        ("floods", CheckState::Failing, "wrote more than 64 KiB"),
+        ("floods", CheckState::Failing, "wrote more than 4096 KiB"),
         ("forks", CheckState::Failing, "exit status: 3"),
         ("stranger", CheckState::Failing, "there is no user nobody-has-this-name"),
         ("missing", CheckState::Failing, "/nothing/here"),

@@ -18,13 +18,13 @@ use std::rc::Rc;
 use election::Span;
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::Pid;
-use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::process::{Child, ChildStdout, Command};
 use tracing::{info, warn};
 
 use super::results::Results;
 use super::runner::tree::{Spared, Watched};
-use super::runner::{by_command, gate};
+use super::runner::{by_command, gate, printable};
 use crate::clock;
 use crate::config::{Config, FenceConfig};
 use crate::hooks::plan::PATH;
@@ -107,12 +107,13 @@ async fn carry_out(
     let pid = child.id().unwrap_or_default();
     let left = limit.left_until_either(clock::now());
     let mut in_unit = None;
+    // These are not waited for: a process that the command has left may keep a pipe open.
+    tokio::spawn(log_output(program.clone(), child.stderr.take()));
     let ended = async {
         // After an error, systemd-run says why, and fails.
-        if unit && let Ok(output) = open_gate(&mut child, &mut in_unit).await {
-            // A process that has left the unit may keep the pipe open.
-            tokio::spawn(log_output(program.clone(), output));
-        }
+        let output =
+            if unit { open_gate(&mut child, &mut in_unit).await.ok() } else { child.stdout.take() };
+        tokio::spawn(log_output(program.clone(), output));
         child.wait().await
     };
     tokio::select! {
@@ -152,16 +153,22 @@ async fn open_gate(child: &mut Child, process: &mut Option<Watched>) -> io::Resu
     Ok(stdout)
 }
 
-async fn log_output(program: String, mut stdout: ChildStdout) -> io::Result<()> {
-    let mut lines = BufReader::new((&mut stdout).take(MOST_LOGGED)).split(b'\n');
-    while let Some(line) = lines.next_segment().await? {
-        info!("{program}: {}", String::from_utf8_lossy(&line));
+async fn log_output(program: String, pipe: Option<impl AsyncRead + Unpin>) -> io::Result<()> {
+    let Some(mut pipe) = pipe else { return Ok(()) };
+    let mut lines = BufReader::new((&mut pipe).take(MOST_LOGGED)).split(b'\n');
+    for _ in 0..MOST_LINES {
+        let Some(line) = lines.next_segment().await? else { break };
+        info!("{program}: {}", printable(&line));
     }
-    tokio::io::copy(&mut stdout, &mut tokio::io::sink()).await.map(drop)
+    if pipe.read(&mut [0]).await? > 0 {
+        info!("{program}: further output is dropped");
+    }
+    tokio::io::copy(&mut pipe, &mut tokio::io::sink()).await.map(drop)
 }
 
-/// How many bytes of the output of a unit are logged.
+/// How many bytes and lines of each stream are logged.
 const MOST_LOGGED: u64 = 16 * 1024;
+const MOST_LINES: usize = 500;
 
 /// `unit` is the time limit if the command runs in a unit; `None` without one.
 fn command(
@@ -193,7 +200,7 @@ fn command(
             command.args(by_command::ends_whole(most));
             let variables = environment.iter();
             command.args(variables.map(|(name, value)| format!("--setenv={name}={value}")));
-            command.stdin(Stdio::piped()).stdout(Stdio::piped());
+            command.stdin(Stdio::piped());
             command.arg("--").arg(own_path()).arg(gate::OPTION);
             // Escapes `$`, because systemd would expand variables.
             let words = std::iter::once(program).chain(arguments.iter().map(String::as_str));
@@ -201,6 +208,7 @@ fn command(
             command
         }
     };
+    command.stdout(Stdio::piped()).stderr(Stdio::piped());
     command.env_clear().envs(environment).current_dir("/").process_group(0).kill_on_drop(true);
     command
 }
@@ -213,6 +221,7 @@ mod tests {
 
     use super::*;
     use crate::executor::bench::write_script;
+    use crate::testing::{alone, logged};
 
     async fn run(script: &str, mode: u32, timeout: Span) -> (Result<(), String>, String) {
         let home = tempfile::tempdir().expect("a directory");
@@ -254,6 +263,22 @@ mod tests {
         assert_eq!(said, "");
         let (outcome, _) = run("", 0o644, SOON).await;
         assert!(outcome.is_err(), "it cannot be run");
+    }
+
+    #[test]
+    fn the_output_of_a_fence_command_is_logged_with_its_name_up_to_a_limit() {
+        alone(|| {
+            let log = logged(|| {
+                let mut runtime = tokio::runtime::Builder::new_current_thread();
+                runtime.enable_all().build().expect("a runtime").block_on(async {
+                    // The command ends only after most of its output was read.
+                    let floods = "echo 'wrong password' >&2; yes | head -c 1000000";
+                    assert_eq!(run(floods, 0o755, SOON).await.0, Ok(()));
+                });
+            });
+            assert_eq!(log.matches("/fence: y\n").count(), MOST_LINES);
+            assert!(log.contains("/fence: wrong password") && log.contains("is dropped"), "{log}");
+        });
     }
 
     #[test]

@@ -32,6 +32,7 @@ use election::Span;
 
 use self::hook_program::{Compared, Found, HookProgram};
 use self::output::LastLines;
+pub(super) use self::output::printable;
 use self::processes::HookProcesses;
 use self::survivors::Survivors;
 use self::tree::orphans::TasksOf;

@@ -294,7 +294,7 @@ impl LineSink for OutputLog<'_> {
 }
 
 /// Replaces control characters, so that the output of a hook cannot move the cursor of a reader.
-fn printable(line: &[u8]) -> String {
+pub(in crate::executor) fn printable(line: &[u8]) -> String {
     let safe = |c: char| if c.is_control() && c != '\t' { ' ' } else { c };
     let text: String = String::from_utf8_lossy(line).chars().map(safe).collect();
     text.trim_end().to_owned()

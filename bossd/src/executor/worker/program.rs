@@ -1,8 +1,10 @@
 //! Runs one program to its end: as a user, until it is cut off, and with limited output. Whatever it
 //! leaves running is killed, also what has left its process group. Several programs run at a time.
 
+mod output;
+
 use std::cell::{Cell, RefCell};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::convert::Infallible;
 use std::fmt;
 use std::io;
@@ -16,9 +18,10 @@ use std::task::Poll;
 use election::Span;
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::{Pid, getpgid};
-use tokio::io::{AsyncRead, AsyncReadExt};
 use tokio::process::{Child, Command};
 
+pub(super) use self::output::one_line;
+use self::output::{OutputSoFar, Stream, read};
 use super::blocked::{forget_ended, hold, put_aside};
 use super::exchange::Exchange;
 use super::orphans::{KILL_WITHIN, kill_found};
@@ -62,6 +65,8 @@ pub(super) struct Run {
     pub(super) took: Span,
     /// The last lines of its output.
     pub(super) said: Vec<String>,
+    /// The last line on its standard output.
+    pub(super) printed: Option<String>,
     /// Its processes that have survived SIGKILL.
     pub(super) left: Vec<i32>,
     /// It has left a process running, which was killed.
@@ -115,7 +120,7 @@ async fn run_with(
     exchange: Option<&Exchange>,
 ) -> Run {
     let begun = clock::now();
-    let said = RefCell::new(OutputSoFar { follower: follower.clone(), ..OutputSoFar::default() });
+    let said = RefCell::new(OutputSoFar::for_watcher(follower.clone()));
     let mut cut = pin!(cut);
     let started = tokio::select! {
         biased;
@@ -138,8 +143,9 @@ async fn run_with(
         Err(why) => (Err(why), None),
     };
     let (left, had_orphans) = end_left(program, spared, group, survivor).await;
-    let said = said.into_inner().lines.into();
-    Run { outcome, took: begun.elapsed(clock::now()), said, left, had_orphans }
+    let OutputSoFar { lines, printed, .. } = said.into_inner();
+    let took = begun.elapsed(clock::now());
+    Run { outcome, took, said: lines.into(), printed, left, had_orphans }
 }
 
 /// Starts the program on a thread, because its disk and the name service may not answer.
@@ -221,12 +227,12 @@ async fn attend(
                 let bytes = exchange.carry_out(stdin, stdout, most_output).await;
                 said.borrow_mut().bytes += bytes;
             }
-            None => read(stdout, said, most_output).await,
+            None => read(stdout, Stream::Output, said, most_output).await,
         }
     };
     let is_read = Cell::new(false);
     let mut reading = pin!(async {
-        tokio::join!(answer, read(stderr, said, most_output));
+        tokio::join!(answer, read(stderr, Stream::Error, said, most_output));
         is_read.set(true);
         std::future::pending::<Infallible>().await
     });
@@ -239,6 +245,7 @@ async fn attend(
     let cut = match ended {
         Ok(status) => {
             // What it has written is in the pipes. Other processes may keep them open.
+            said.borrow_mut().program_has_ended();
             let all_read = std::future::poll_fn(|cx| match reading.as_mut().poll(cx) {
                 Poll::Pending if !is_read.get() => Poll::Pending,
                 _ => Poll::Ready(()),
@@ -285,7 +292,7 @@ fn judge(
     }
 }
 
-fn text(cut: Interruption) -> String {
+pub(super) fn text(cut: Interruption) -> String {
     match cut {
         Interruption::Timeout(limit) => format!("did not end within {limit}"),
         Interruption::Stop => "was ended, because it is not wanted any more".to_owned(),
@@ -338,65 +345,6 @@ thread_local! {
         const { RefCell::new(BTreeMap::new()) };
 }
 
-/// Keeps the last lines of a program's output, and passes each line to the follower.
-#[derive(Debug, Default)]
-struct OutputSoFar {
-    lines: VecDeque<String>,
-    bytes: usize,
-    follower: Option<Rc<dyn ProgramWatcher>>,
-}
-
-impl OutputSoFar {
-    fn add(&mut self, line: &[u8]) {
-        let text = one_line(line);
-        if text.is_empty() {
-            return;
-        }
-        if let Some(follower) = &self.follower {
-            follower.wrote(&plain(line, usize::MAX));
-        }
-        if self.lines.len() == LAST_LINES {
-            self.lines.pop_front();
-        }
-        self.lines.push_back(text);
-    }
-}
-
-/// Makes a line that status can show: short, and without control characters.
-pub(super) fn one_line(text: &[u8]) -> String {
-    plain(text, LONGEST_LINE)
-}
-
-/// Replaces control characters in the first characters of a text.
-fn plain(text: &[u8], most: usize) -> String {
-    let text = String::from_utf8_lossy(text);
-    let plain = |char: char| if char.is_control() { ' ' } else { char };
-    let line: String = text.chars().take(most).map(plain).collect();
-    line.trim().to_owned()
-}
-
-/// Reads until the end of the output, or until there is too much of it. The pipe is then closed, which
-/// ends a program that goes on writing.
-async fn read(pipe: Option<impl AsyncRead + Unpin>, said: &RefCell<OutputSoFar>, most: usize) {
-    let Some(mut pipe) = pipe else { return };
-    let (mut buffer, mut line) = ([0; BUFFER], Vec::new());
-    while let Ok(count @ 1..) = pipe.read(&mut buffer).await {
-        let mut said = said.borrow_mut();
-        said.bytes += count;
-        for byte in &buffer[..count] {
-            match byte {
-                b'\n' => said.add(&std::mem::take(&mut line)),
-                _ if line.len() < 4 * LONGEST_LINE => line.push(*byte),
-                _ => {}
-            }
-        }
-        if said.bytes > most {
-            break;
-        }
-    }
-    said.borrow_mut().add(&line);
-}
-
 /// All processes of a check have this variable, with its name.
 pub(super) const OF_CHECKS: &str = "BOSS_CHECK";
 /// The same for a task.
@@ -405,10 +353,6 @@ pub(super) const OF_TASKS: &str = "BOSS_TASK";
 const UNTIL_KILL: Span = Span::from_secs(2);
 /// The output is already in the pipe when a program ends.
 const DRAIN: Span = Span::from_millis(5);
-const LAST_LINES: usize = 3;
-/// In characters.
-const LONGEST_LINE: usize = 200;
-const BUFFER: usize = 1024;
 
 #[cfg(test)]
 mod tests;

@@ -81,7 +81,7 @@ async fn ask(
         if stopped.has_changed().is_err() {
             return;
         }
-        let score = run.outcome.and_then(|()| parse(&run.said));
+        let score = run.outcome.and_then(|()| parse(run.printed.as_deref()));
         if told.as_ref() != Some(&score) {
             told = Some(score.clone());
             let _ = news.send(FromWorker::Score(score));
@@ -105,9 +105,9 @@ const MOST_OUTPUT: usize = 16 * 1024;
 /// How finely the numbers differ: `score` counts thousandths.
 const PARTS: &str = "000";
 
-/// Reads the number that the program has printed last, in thousandths.
-fn parse(output: &[String]) -> Result<i64, String> {
-    let Some(line) = output.last() else { return Err("printed no number".to_owned()) };
+/// Reads the last line of the program's standard output as a number, in thousandths.
+fn parse(line: Option<&str>) -> Result<i64, String> {
+    let Some(line) = line else { return Err("printed no number".to_owned()) };
     let (whole, part) = line.split_once('.').unwrap_or((line, ""));
     let has_digit = line.contains(|char: char| char.is_ascii_digit());
     let parts: String = part.chars().chain(PARTS.chars()).take(PARTS.len()).collect();
@@ -127,7 +127,8 @@ mod tests {
     async fn a_number_is_told_when_it_changes_and_a_failure_once() {
         let runs = tempfile::NamedTempFile::new().expect("a file");
         let script = "echo >> \"$RUNS\"; run=$(wc -l < \"$RUNS\")
-            if [ $run -gt 7 ]; then echo 9; elif [ $run -gt 3 ]; then exit 2; else echo 7; fi";
+            if [ $run -gt 7 ]; then echo 9; elif [ $run -gt 3 ]; then exit 2; else echo 7; fi
+            echo 'a warning' >&2";
         let program = WorkerProgram {
             argv: ["/bin/sh", "-c", script].map(str::to_owned).to_vec(),
             user: None,
@@ -154,7 +155,7 @@ mod tests {
 
     #[test]
     fn the_last_line_is_a_number_with_or_without_a_fraction() {
-        let read = |line: &str| parse(&["a warning".to_owned(), line.to_owned()]);
+        let read = |line: &str| parse(Some(line));
         for (line, score) in [
             ("0", 0),
             ("17", 17_000),
@@ -170,6 +171,6 @@ mod tests {
         {
             assert!(read(wrong).is_err(), "{wrong}");
         }
-        assert!(parse(&[]).is_err());
+        assert!(parse(None).is_err());
     }
 }

@@ -40,6 +40,29 @@ fn check(cluster_toml: &Path, options: &[&str]) -> (Option<i32>, String) {
 }
 
 #[test]
+fn a_check_warns_of_a_fence_command_that_cannot_run() {
+    let server = Server::new();
+    let (file, program) = (server.0.node(0).config(), server.at("power-off"));
+    let whole = fs::read_to_string(&file).expect("a file");
+    fs::write(&file, format!("{whole}\n[fence]\nrun = [\"{}\"]\n", program.display()))
+        .expect("ours");
+    let warning = |options: &[&str]| {
+        let (status, said) = server.check(options);
+        assert_eq!(status, Some(0), "{said}");
+        said.lines().find(|line| line.contains("[fence] would fail")).map(str::to_owned)
+    };
+    assert!(warning(&[]).expect("it is missing").contains("No such file"));
+    assert_eq!(warning(&["--elsewhere"]), None);
+    fs::write(&program, "#!/bin/sh\n").expect("ours");
+    for (mode, remedy) in [(0o644, "chmod +x"), (0o777, "chmod go-w")] {
+        fs::set_permissions(&program, Permissions::from_mode(mode)).expect("ours");
+        assert!(warning(&[]).expect("a wrong mode").contains(remedy));
+    }
+    fs::set_permissions(&program, Permissions::from_mode(0o755)).expect("ours");
+    assert_eq!(warning(&[]), None);
+}
+
+#[test]
 fn a_check_fails_without_certificates_unless_they_are_on_another_machine() {
     let server = Server::new();
     let (status, said) = server.check(&[]);

@@ -1,8 +1,10 @@
 //! `run`: a program that ends with status 0. It is started at each interval. A start that is due while
 //! the program still runs is left out.
 
+use std::pin::pin;
+
 use election::{Moment, Span};
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use tracing::warn;
 
 use super::super::program::{self, Interruption, Run, WorkerProgram};
@@ -43,13 +45,8 @@ pub(super) async fn repeat(
         let begun = clock::now();
         held = still_there(held).await;
         let look = if held.is_empty() {
-            let cut = async {
-                tokio::select! {
-                    () = stopped(&mut stop) => Interruption::Stop,
-                    () = pause(check.timeout) => Interruption::Timeout(check.timeout),
-                }
-            };
-            let run = program::run(program, spared, cut).await;
+            let (run, is_reported) =
+                run_once(program, check, spared, &mut reporter, &mut stop).await;
             // A check that succeeds after it has started its service would hide that the service is dead.
             if run.had_orphans && run.outcome.is_ok() && !std::mem::replace(&mut has_warned, true) {
                 warn!(
@@ -59,20 +56,58 @@ pub(super) async fn repeat(
                 );
             }
             held = run.left.iter().filter_map(|pid| Watched::of(*pid)).collect();
-            look_of(run)
+            (!is_reported).then(|| look_of(run))
         } else {
-            Err(does_not_end(held.iter().map(|process| process.pid())))
+            Some(Err(does_not_end(held.iter().map(|process| process.pid()))))
         };
         if stop.has_changed().is_err() {
             // Its program was ended, so the look says nothing.
             return;
         }
-        reporter.take(look);
+        if let Some(look) = look {
+            reporter.take(look);
+        }
         tokio::select! {
             () = stopped(&mut stop) => return,
             () = rest.take(until_next(begun, check.interval, clock::now())) => {}
         }
     }
+}
+
+/// Runs the program to its end. If it goes on after its time limit, the failure is reported before that
+/// end. Returns whether that has happened.
+async fn run_once(
+    program: &WorkerProgram,
+    check: &CheckConfig,
+    spared: &Spared,
+    reporter: &mut CheckReporter,
+    stop: &mut watch::Receiver<()>,
+) -> (Run, bool) {
+    let (timeout, is_over) = (Interruption::Timeout(check.timeout), Notify::new());
+    let wanted = stop.clone();
+    let cut = async {
+        tokio::select! {
+            () = stopped(stop) => Interruption::Stop,
+            () = pause(check.timeout) => {
+                is_over.notify_one();
+                timeout
+            }
+        }
+    };
+    let goes_on = async {
+        is_over.notified().await;
+        pause(LAST_WORDS).await;
+    };
+    let mut running = pin!(program::run(program, spared, cut));
+    tokio::select! {
+        biased;
+        run = running.as_mut() => return (run, false),
+        () = goes_on => {}
+    }
+    if wanted.has_changed().is_ok() {
+        reporter.take(Err(program::text(timeout)));
+    }
+    (running.await, true)
 }
 
 async fn still_there(processes: Vec<Watched>) -> Vec<Watched> {
@@ -108,8 +143,10 @@ fn until_next(begun: Moment, interval: Span, now: Moment) -> Span {
     interval.minus(Span::from_nanos(passed))
 }
 
-/// A check says in a few lines what is wrong.
-const MOST_OUTPUT: usize = 64 * 1024;
+/// A check may print a whole web page. More than this is a flood.
+const MOST_OUTPUT: usize = 4 * 1024 * 1024;
+/// How long the verdict waits for the last words of a program that is over its time.
+const LAST_WORDS: Span = Span::from_millis(100);
 
 #[cfg(test)]
 mod tests {
@@ -133,6 +170,7 @@ mod tests {
             said: vec!["a".to_owned(), "refused".to_owned()],
             left: left.to_vec(),
             had_orphans: false,
+            printed: None,
         };
         assert_eq!(look_of(run(Ok(()), &[])), Ok(Some("refused".to_owned())));
         let failed = look_of(run(Err("ended with exit status: 7"), &[]));

@@ -55,6 +55,27 @@ async fn a_program_that_hangs_floods_or_does_not_exist_is_named() {
 }
 
 #[tokio::test]
+async fn a_run_ends_with_its_main_process_although_a_child_floods() {
+    // Head ends only after the flood has filled the pipe several times.
+    let script = "yes & head -c 300000 /dev/zero";
+    let task = WorkerProgram { most_output: usize::MAX, ..shell(script) };
+    let spared = Spared::default();
+    let run = run(&task, &spared, std::future::pending());
+    let run = tokio::time::timeout(std::time::Duration::from_secs(30), run).await;
+    assert_eq!(run.expect("it has ended").outcome, Ok(()));
+}
+
+#[tokio::test]
+async fn the_error_after_a_long_page_is_kept() {
+    let page = WorkerProgram {
+        most_output: 1024 * 1024,
+        ..shell("head -c 500000 /dev/zero | tr '\\0' x; echo timeout >&2; exit 28")
+    };
+    let run = run(&page, &Spared::default(), std::future::pending()).await;
+    assert!(run.said.contains(&"timeout".to_owned()), "{run:?}");
+}
+
+#[tokio::test]
 async fn a_program_is_not_started_again_while_its_disk_does_not_answer() {
     let (program, spared) = (shell("exit 0"), Spared::default());
     let hangs = Arc::new(());

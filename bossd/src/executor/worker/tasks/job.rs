@@ -1,6 +1,7 @@
 //! One task at work: starts the program when its [`Schedule`] says so, follows it, and ends it. One
 //! local task does all of this, so that the program never runs twice at once.
 
+use std::cell::RefCell;
 use std::future::pending;
 use std::pin::{Pin, pin};
 use std::rc::Rc;
@@ -10,7 +11,7 @@ use tokio::sync::watch;
 use tracing::{info, warn};
 
 use super::TaskContext;
-use super::output::RunFollower;
+use super::output::{LineLimit, RunFollower};
 use super::schedule::{News, Schedule, StopManner, TaskStep};
 use crate::clock;
 use crate::executor::runner::tree::orphans::ProgramTree;
@@ -22,11 +23,12 @@ use crate::journal;
 #[derive(Debug)]
 pub(super) struct Job {
     schedule: watch::Sender<Schedule>,
+    pub(super) line_limit: RefCell<LineLimit>,
 }
 
 impl Job {
     pub(super) fn new(schedule: Schedule) -> Rc<Self> {
-        Rc::new(Self { schedule: watch::Sender::new(schedule) })
+        Rc::new(Self { schedule: watch::Sender::new(schedule), line_limit: RefCell::default() })
     }
 
     /// Changes the schedule, and wakes the job.

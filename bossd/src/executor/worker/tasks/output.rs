@@ -1,6 +1,5 @@
 //! Follows a run of a task: its output goes line by line to the log, like that of hooks.
 
-use std::cell::Cell;
 use std::rc::Rc;
 
 use election::{Moment, Span};
@@ -18,15 +17,46 @@ pub(super) struct RunFollower {
     name: String,
     unit: String,
     epoch: Option<u64>,
-    /// When the present period began, and its lines so far.
-    period: Cell<(Moment, u64)>,
+}
+
+/// Limits the lines of a task in the log, over all its runs.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct LineLimit {
+    /// When the present period ends.
+    until: Moment,
+    lines: u64,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+enum Fate {
+    Logged,
+    FirstDropped,
+    Dropped,
+}
+
+impl LineLimit {
+    /// Counts a line. Also returns how many were dropped in the period before, if this begins one.
+    fn count(&mut self, now: Moment) -> (Fate, u64) {
+        let mut dropped = 0;
+        if self.until.over_when_either(now) {
+            dropped = self.lines.saturating_sub(MOST_LINES);
+            *self = Self { until: now.plus(PERIOD), lines: 0 };
+        }
+        self.lines += 1;
+        let fate = match self.lines.saturating_sub(MOST_LINES) {
+            0 => Fate::Logged,
+            1 => Fate::FirstDropped,
+            _ => Fate::Dropped,
+        };
+        (fate, dropped)
+    }
 }
 
 impl RunFollower {
     pub(super) fn new(job: Rc<Job>, task: &str, epoch: Option<u64>) -> Self {
         let name = format!("task-{task}");
         let unit = unit_name::in_journal(&name);
-        Self { job, name, unit, epoch, period: Cell::new((clock::now(), 0)) }
+        Self { job, name, unit, epoch }
     }
 
     fn log(&self, line: &str) {
@@ -47,20 +77,18 @@ impl ProgramWatcher for RunFollower {
     }
 
     fn wrote(&self, line: &str) {
-        let (mut since, mut lines) = self.period.get();
-        if since.elapsed(clock::now()) >= PERIOD {
-            let dropped = lines.saturating_sub(MOST_LINES);
-            if dropped > 0 {
+        let (fate, dropped) = self.job.line_limit.borrow_mut().count(clock::now());
+        if dropped > 0 {
+            self.log(&format!("{dropped} lines of output were dropped"));
+        }
+        match fate {
+            Fate::Logged => self.log(line),
+            Fate::FirstDropped => {
                 self.log(&format!(
-                    "{dropped} more lines of output were dropped: the limit is {MOST_LINES} in {PERIOD}"
+                    "further output is dropped: the limit is {MOST_LINES} lines in {PERIOD}"
                 ));
             }
-            (since, lines) = (clock::now(), 0);
-        }
-        lines += 1;
-        self.period.set((since, lines));
-        if lines <= MOST_LINES {
-            self.log(line);
+            Fate::Dropped => {}
         }
     }
 }
@@ -68,3 +96,17 @@ impl ProgramWatcher for RunFollower {
 /// As many as one call of a hook can log. A task may run for months.
 const MOST_LINES: u64 = 1000;
 const PERIOD: Span = Span::from_secs(60);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_first_line_that_is_dropped_is_told_at_once_and_their_number_in_the_next_period() {
+        let (mut limit, now) = (LineLimit::default(), clock::now());
+        assert!((0..MOST_LINES).all(|_| limit.count(now) == (Fate::Logged, 0)));
+        assert_eq!(limit.count(now), (Fate::FirstDropped, 0));
+        assert_eq!(limit.count(now), (Fate::Dropped, 0));
+        assert_eq!(limit.count(now.plus(PERIOD)), (Fate::Logged, 2));
+    }
+}
