@@ -9,7 +9,7 @@ use authority::{
     CA_CERTIFICATE, CA_KEY, NEXT_CERTIFICATE, NEXT_KEY, PREVIOUS_CERTIFICATE, RETIRED_CERTIFICATE,
 };
 
-use super::{Authority, CaError, init, say};
+use super::{Authority, CaError, init, read_certificates, say};
 
 /// The new authority is created in this subdirectory. No node has such a name.
 const TEMPORARY: &str = ".next";
@@ -17,6 +17,7 @@ const TEMPORARY: &str = ".next";
 /// Creates the new authority in `dir`.
 pub fn replace(dir: &Path, out: &mut dyn Write) -> Result<(), CaError> {
     let old = Authority::open(dir)?;
+    refuse_outdated(dir)?;
     let stages = [NEXT_CERTIFICATE, PREVIOUS_CERTIFICATE, RETIRED_CERTIFICATE];
     if let Some(path) = stages.iter().map(|file| dir.join(file)).find(|path| path.exists()) {
         let why = "is there: this authority is already being replaced; `bossctl status` shows which \
@@ -52,12 +53,42 @@ pub fn replace(dir: &Path, out: &mut dyn Write) -> Result<(), CaError> {
     )
 }
 
+/// Refuses the directory `ca` of a server that does not trust its authority. Nothing would happen now,
+/// and the new files would start a replacement when the present authority is copied there.
+fn refuse_outdated(dir: &Path) -> Result<(), CaError> {
+    let (own, trust) = (dir.join(CA_CERTIFICATE), dir.with_file_name("tls").join(CA_CERTIFICATE));
+    let Some(trusted) = read_certificates(&trust).ok().filter(|_| dir.ends_with("ca")) else {
+        return Ok(());
+    };
+    if read_certificates(&own)?.iter().any(|certificate| trusted.contains(certificate)) {
+        return Ok(());
+    }
+    let why = format!(
+        "is not in {}, so this authority is outdated: copy the directory of the present one here, or \
+         run this command on the member that has it",
+        trust.display()
+    );
+    Err(CaError::NotRenewed { path: own, why })
+}
+
 #[cfg(test)]
 mod tests {
     use std::os::unix::fs::PermissionsExt;
 
     use super::*;
-    use crate::ca::{read, read_certificates};
+    use crate::ca::read;
+
+    #[test]
+    fn an_authority_that_its_server_does_not_trust_is_not_replaced() {
+        let home = tempfile::tempdir().expect("a directory");
+        let (dir, tls) = (home.path().join("ca"), home.path().join("tls"));
+        init(&dir, "web", &mut io::sink()).expect("made");
+        init(&tls, "web", &mut io::sink()).expect("made");
+        let refused = replace(&dir, &mut io::sink()).expect_err("outdated").to_string();
+        assert!(refused.contains("is outdated") && !dir.join(NEXT_KEY).exists(), "{refused}");
+        fs::copy(dir.join(CA_CERTIFICATE), tls.join(CA_CERTIFICATE)).expect("ours");
+        replace(&dir, &mut io::sink()).expect("made");
+    }
 
     #[test]
     fn the_new_authority_is_created_once_and_the_old_one_stays() {

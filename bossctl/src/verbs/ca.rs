@@ -60,8 +60,8 @@ pub fn ca(all: &Args, args: &Ca) -> Result<Exit, Failure> {
     Ok(Exit::Done)
 }
 
-/// Refuses a replacement if the bossd that signs with `dir` knows of attached observers, or of a store
-/// that does not answer. They would miss it. Without a running bossd, nothing is known.
+/// Refuses a replacement if the bossd that signs with `dir` knows of attached observers, which would
+/// miss it, or of a store that does not answer. Without a running bossd, nothing is known.
 fn refuse_harm(args: &Args, dir: &Path) -> Result<(), Failure> {
     let server = Server::this();
     let has_it = |daemon: &Daemon| dir.starts_with(server.files(daemon).join("ca"));
@@ -74,17 +74,18 @@ fn refuse_harm(args: &Args, dir: &Path) -> Result<(), Failure> {
     if let Some(store) = status.members.iter().find(|it| it.store.is_some() && !it.votes_now()) {
         return Err(Failure::No(format!(
             "the store {} has no vote now, and its record must be signed anew: `bossctl status` says \
-             what to do first. With --force, the record has no vote until both servers have reached \
-             the store again",
+             what to do first. With --force, the old authority stays valid until then",
             store.name
         )));
     }
-    match status.observers.attached {
+    // Those that are gone may only be switched off.
+    match status.observers.attached as usize + status.observers.gone.len() {
         0 => Ok(()),
         count => Err(Failure::No(format!(
-            "this would lock out the attached observers ({count}), because only members get the new \
-             authority. Replace it by hand on all servers: see bossctl(8), AUTHORITY. With --force, \
-             each observer needs new certificates and an empty state directory afterwards"
+            "this would lock out the attached observers ({count} within the last hour), because only \
+             members get the new authority. Replace it by hand on all servers: see bossctl(8), \
+             AUTHORITY. With --force, each observer needs new certificates and an empty state \
+             directory afterwards"
         ))),
     }
 }

@@ -18,7 +18,7 @@ use super::document::{Id, StateDoc, node};
 use super::extensions::StateExtensions;
 use crate::tls::material::{dates, issued};
 use crate::tls::renewal::is_signed_by;
-use crate::tls::{TlsMaterial, identity, provider};
+use crate::tls::{AuthorityId, TlsMaterial, authority_id, identity, provider};
 
 /// The beginning of the first line, before the number of the format.
 const MAGIC: &str = "boss record ";
@@ -160,6 +160,15 @@ impl RecordText {
 
     /// Parses a record. `state` is that of this server: only its voters can have written the record.
     pub fn parse(&self, bytes: &[u8], state: &ClusterState) -> Result<Record, NoRecord> {
+        self.parse_with_issuer(bytes, state).map(|(record, _)| record)
+    }
+
+    /// Also returns the authority on which the signature of the record depends.
+    pub fn parse_with_issuer(
+        &self,
+        bytes: &[u8],
+        state: &ClusterState,
+    ) -> Result<(Record, AuthorityId), NoRecord> {
         let damaged =
             |why: &str| strange(format!("the object is no record of boss: {}", shown(why)));
         if let Some(why) = other_data(bytes) {
@@ -190,7 +199,7 @@ impl RecordText {
                 (owner.cluster == self.cluster, other_cluster(&shown(&owner.cluster)));
             return Err(NoRecord { is_foreign: true, is_rival, why });
         }
-        self.check_signer(proof, body, state).map_err(strange)?;
+        let issuer = self.check_signer(proof, body, state).map_err(strange)?;
         let doc: RecordDoc =
             serde_json::from_str(body).map_err(|error| damaged(&error.to_string()))?;
         if doc.place != self.place {
@@ -201,11 +210,16 @@ impl RecordText {
         if found.term.0 > state.version.term.0.saturating_add(CORRUPT_TERM_DISTANCE) {
             return Err(damaged(&format!("its term {} is impossible", found.term)));
         }
-        Ok(found)
+        Ok((found, issuer))
     }
 
-    /// Checks that a server of this cluster that has a vote has signed the body.
-    fn check_signer(&self, proof: &str, body: &str, state: &ClusterState) -> Result<(), String> {
+    /// Checks that a server of this cluster that has a vote has signed the body. Returns its authority.
+    fn check_signer(
+        &self,
+        proof: &str,
+        body: &str,
+        state: &ClusterState,
+    ) -> Result<AuthorityId, String> {
         let unsigned = || "the signature of the record is invalid".to_owned();
         let mut words = proof.split(' ').map(|word| BASE64.decode(word.as_bytes()));
         let signature = words.next().and_then(Result::ok).ok_or_else(unsigned)?;
@@ -217,20 +231,18 @@ impl RecordText {
         let begin = dates(leaf).ok().and_then(|dates| u64::try_from(dates.not_before).ok());
         let at = UnixTime::since_unix_epoch(Duration::from_secs(begin.ok_or_else(unsigned)?));
         let trusted = self.tls.authorities().map_err(|error| error.to_string())?;
-        if !trusted.iter().any(|authority| issued(&chain, authority, at).is_ok()) {
-            return Err(
-                "no authority in ca.crt has issued the certificate of the server that wrote the \
-                        record"
-                    .to_owned(),
-            );
-        }
+        let issuer = trusted.iter().find(|authority| issued(&chain, authority, at).is_ok());
+        let issuer = issuer.ok_or(
+            "no authority in ca.crt has issued the certificate of the server that wrote the record: \
+             if the authority was replaced, put both into ca.crt, and reload",
+        )?;
         if !is_signed_by(leaf, &signed(body), &signature) {
             return Err(unsigned());
         }
         let signer = identity::of_certificate(leaf).map_err(|error| error.to_string())?;
         let votes = state.is_unborn() || state.members.has_vote(&NodeId::new(signer.node()));
         if signer.cluster() == self.cluster && votes {
-            Ok(())
+            authority_id(issuer).map_err(|error| error.to_string())
         } else {
             Err(format!(
                 "{signer} wrote the record, and has no vote in this cluster. This server may have been \

@@ -123,8 +123,7 @@ pub enum SigningError {
     /// The members would refuse certificates of this authority.
     #[error(
         "{}: ca.crt of this server does not contain this authority, so the members would refuse its \
-         certificates: copy the present authority of the cluster there, or replace it (bossctl(8), \
-         AUTHORITY)",
+         certificates: copy the present authority of the cluster there (bossctl(8), AUTHORITY)",
         path.display()
     )]
     NotTrusted { path: PathBuf },

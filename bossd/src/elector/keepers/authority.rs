@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use election::{ClusterState, Members, Moment, NodeId, Span};
-use tracing::debug;
+use tracing::{debug, info};
 
 use crate::clock;
 use crate::elector::driver::Driver;
@@ -167,11 +167,22 @@ impl Driver {
         self.authorities.next_look = now.plus(LOOKS);
         let offer = self.authorities.own.filter(|offer| offer.stage != Stage::Steady);
         let (me, facts) = (self.background.me().as_str(), self.background.certificate());
-        let missing = match (offer, facts) {
+        let mut missing = match (offer, facts) {
             (Some(offer), Some(facts)) => self.authorities.missing(offer, state, me, facts),
             _ => Vec::new(),
         };
+        // The boss signs the record when it has its new certificate. Only a voter can see that.
+        let is_last = missing.is_empty() && state.members.has_vote(self.background.me());
+        let reissue = offer.filter(|offer| offer.stage == Stage::Reissue && is_last);
+        let record = reissue.and_then(|offer| self.store.awaits_signature(offer.issuer, now));
+        missing.extend(record.map(ToString::to_string));
+        let unsigned = record.map(|store| {
+            format!("the old authority stays until the record in {store} is signed anew")
+        });
         if missing != self.authorities.waits_for {
+            if let Some(unsigned) = &unsigned {
+                info!("{unsigned}");
+            }
             self.authorities.waits_for.clone_from(&missing);
             self.authorities.waits_since = now;
         }
@@ -182,8 +193,12 @@ impl Driver {
         let is_long = self.authorities.waits_since.plus(LONG).over_when_either(now);
         let votes = |name: &str| state.members.has_vote(&NodeId::new(name));
         let is_apart = |member: &str| !votes(me) && !votes(member);
-        let why = (is_long && !missing.is_empty())
-            .then(|| delay(&missing, |member| self.peers.features(member), is_apart));
+        let why = (is_long && !missing.is_empty()).then(|| match unsigned {
+            Some(unsigned) => {
+                format!("{unsigned}: let both servers reach the store, or remove that member")
+            }
+            None => delay(&missing, |member| self.peers.features(member), is_apart),
+        });
         self.background.set_trouble(Part::Replacement, why);
     }
 }

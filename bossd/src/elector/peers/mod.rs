@@ -153,6 +153,8 @@ pub struct LinkStatus {
     pub was_connected: bool,
     /// Why it or this node refuses the other one. It is running then, although it is not connected.
     pub refusal: Option<String>,
+    /// A server at its address has a certificate of another authority. That may be any server.
+    pub is_foreign: bool,
     /// The incarnation of the connected peer.
     pub incarnation: Option<u128>,
     /// The invalid message for which the peer was cut off recently.

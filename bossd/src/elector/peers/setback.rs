@@ -35,6 +35,11 @@ impl Setback {
         matches!(self, Self::RefusedByPeer(why) if why.contains(OTHER_NAME))
     }
 
+    /// Returns whether this node does not know the authority of the other one.
+    pub(super) fn is_foreign(&self) -> bool {
+        matches!(self, Self::Refused(why) if why.contains(FOREIGN))
+    }
+
     /// Returns whether the other node is in a cluster that has started without this one.
     pub(super) fn is_of_a_started_cluster(&self) -> bool {
         matches!(self, Self::RefusedByPeer(why) if why.contains(WAITS))

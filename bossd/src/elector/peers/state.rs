@@ -367,6 +367,7 @@ impl PeerState {
         let state = self.lock();
         let in_use = state.in_use.as_ref();
         let cut_off = state.cut_off.as_ref().filter(|cut_off| !cut_off.is_forgotten(now()));
+        let dialled = state.said[Direction::Dialled as usize].as_ref();
         LinkStatus {
             peer: self.name.clone(),
             address: state.listed.address.clone(),
@@ -377,6 +378,7 @@ impl PeerState {
             since: state.since,
             was_connected: state.was_connected,
             refusal: state.refusal(&self.name).filter(|_| in_use.is_none()),
+            is_foreign: in_use.is_none() && dialled.is_some_and(Setback::is_foreign),
             incarnation: in_use.map(|in_use| in_use.incarnation),
             cut_off: cut_off.map(|cut_off| cut_off.what.clone()),
             dropped: state.dropped,

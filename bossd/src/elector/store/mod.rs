@@ -24,6 +24,7 @@ use crate::clock;
 use crate::config::{self, Attach, Config};
 use crate::ipc::store::StoreFiles;
 use crate::state::record::RecordText;
+use crate::tls::AuthorityId;
 
 /// N7: how often the record is read while the boss warns of its disk, or the other server misses it.
 const CLOSELY: Span = Span::from_secs(5);
@@ -181,6 +182,23 @@ impl StoreMember {
         if let Some(proxy) = self.proxy() {
             proxy.read_within(CLOSELY, now);
         }
+    }
+
+    /// Returns the name of the store while its record would lose its vote with every authority but `issuer`.
+    /// It is read every second meanwhile.
+    pub(in crate::elector) fn awaits_signature(
+        &mut self,
+        issuer: AuthorityId,
+        now: Moment,
+    ) -> Option<&NodeId> {
+        let seat = self.seat.as_mut().filter(|_| self.thread.is_some())?;
+        if seat.issuer == Some(issuer) || seat.is_unborn || seat.fitness.unfit().is_some() {
+            return None;
+        }
+        if let Some(proxy) = &mut seat.proxy {
+            proxy.read_within(Span::from_secs(1), now);
+        }
+        Some(seat.member().0)
     }
 
     /// Handles what the thread has found out.

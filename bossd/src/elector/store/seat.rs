@@ -5,10 +5,11 @@ use tracing::info;
 
 use super::fitness::Fitness;
 use super::report::LoggedState;
-use super::thread::StoreResult;
+use super::thread::{Origin, StoreResult};
 use super::trial::WriteTrial;
 use crate::clock;
 use crate::elector::view::store_status::{Rival, StoreFacts};
+use crate::tls::AuthorityId;
 
 pub(super) struct Seat {
     pub(super) number: u64,
@@ -23,6 +24,8 @@ pub(super) struct Seat {
     /// The last answer showed no record at all, although the cluster knows one.
     is_missing: bool,
     rival: Rival,
+    /// The authority of the signature that was read last.
+    pub(super) issuer: Option<AuthorityId>,
     /// Since when each report has had a trouble, in seconds since 1970.
     failing_since_s: Option<u64>,
     told: LoggedState,
@@ -40,6 +43,7 @@ impl Seat {
             is_unborn: false,
             is_missing: false,
             rival: Rival::Unread,
+            issuer: None,
             failing_since_s: None,
             told: LoggedState::default(),
         }
@@ -53,9 +57,14 @@ impl Seat {
     pub(super) fn handle(&mut self, node: &mut Node, result: StoreResult) {
         let now = clock::now();
         match result {
-            StoreResult::Answer(id, answer, is_rival) => {
+            StoreResult::Answer(id, answer, origin) => {
+                if let Origin::Issued(issuer) = origin {
+                    self.issuer = Some(issuer);
+                }
                 self.rival = match (&answer, std::mem::take(&mut self.rival)) {
-                    (StoreAnswer::Strange { why, .. }, _) if is_rival => Rival::Found(why.clone()),
+                    (StoreAnswer::Strange { why, .. }, _) if origin == Origin::Rival => {
+                        Rival::Found(why.clone())
+                    }
                     (
                         StoreAnswer::Changed | StoreAnswer::Failed { .. },
                         found @ Rival::Found(_),

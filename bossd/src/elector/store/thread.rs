@@ -20,6 +20,7 @@ use crate::clock;
 use crate::elector::look_ups::LookUps;
 use crate::ipc::store::StoreFiles;
 use crate::state::record::{NoRecord, RecordText};
+use crate::tls::AuthorityId;
 
 /// How long the addresses of a store are used before they are looked up again.
 const FRESH: Span = Span::from_secs(60);
@@ -65,12 +66,22 @@ pub(in crate::elector) struct StoreNews {
 }
 
 pub(super) enum StoreResult {
-    /// The answer to the request with this id, and whether its object is a [rival](NoRecord::is_rival).
-    Answer(u64, StoreAnswer, bool),
+    /// The answer to the request with this id.
+    Answer(u64, StoreAnswer, Origin),
     Recalled(Option<FitnessResult>),
     /// The end of a check.
     Checked(Result<FitnessResult, NoVerdict>),
     Tried(TrialResult),
+}
+
+/// What a read has shown of the writer of the object. The election does not need this.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Origin {
+    Unknown,
+    /// The object is a [rival](NoRecord::is_rival).
+    Rival,
+    /// A voter has signed it with a certificate of this authority.
+    Issued(AuthorityId),
 }
 
 /// What the thread works with.
@@ -149,11 +160,11 @@ impl OpenRecord {
                 _ => TrialResult::CannotRead,
             }),
             StoreWork::Ask { request: StoreRequest { id, order }, state } => {
-                let (answer, is_rival) = match &self.object {
+                let (answer, origin) = match &self.object {
                     Ok(object) => ask(object, &self.access.text, order, &state).await,
-                    Err(why) => (StoreAnswer::Failed { why: why.clone() }, false),
+                    Err(why) => (StoreAnswer::Failed { why: why.clone() }, Origin::Unknown),
                 };
-                StoreResult::Answer(id, answer, is_rival)
+                StoreResult::Answer(id, answer, origin)
             }
         }
     }
@@ -192,18 +203,22 @@ async fn ask(
     text: &RecordText,
     order: StoreOrder,
     state: &ClusterState,
-) -> (StoreAnswer, bool) {
+) -> (StoreAnswer, Origin) {
     let failed = |failure: Failure| StoreAnswer::Failed { why: failure.to_string() };
     let answer = match order {
         StoreOrder::Read => match object.read().await {
             Ok(None) => StoreAnswer::Missing,
             Ok(Some(Object { tag, bytes })) => {
                 let tag = Tag(tag.into());
-                match text.parse(&bytes, state) {
-                    Ok(record) => StoreAnswer::Found { tag, record: Box::new(record) },
+                match text.parse_with_issuer(&bytes, state) {
+                    Ok((record, issuer)) => {
+                        let found = StoreAnswer::Found { tag, record: Box::new(record) };
+                        return (found, Origin::Issued(issuer));
+                    }
                     Err(NoRecord { is_foreign, is_rival, why }) => {
                         let tag = (!is_foreign).then_some(tag);
-                        return (StoreAnswer::Strange { tag, why }, is_rival);
+                        let origin = if is_rival { Origin::Rival } else { Origin::Unknown };
+                        return (StoreAnswer::Strange { tag, why }, origin);
                     }
                 }
             }
@@ -212,7 +227,7 @@ async fn ask(
         StoreOrder::Swap { expected, record } => {
             let bytes = match text.render(&record) {
                 Ok(bytes) => bytes,
-                Err(why) => return (StoreAnswer::Failed { why }, false),
+                Err(why) => return (StoreAnswer::Failed { why }, Origin::Unknown),
             };
             match object.swap(expected.as_ref().map(|tag| &*tag.0), &bytes).await {
                 Ok(Swap::Done(tag)) => StoreAnswer::Swapped { tag: Tag(tag.into()) },
@@ -221,7 +236,7 @@ async fn ask(
             }
         }
     };
-    (answer, false)
+    (answer, Origin::Unknown)
 }
 
 /// An object in the store.

@@ -19,6 +19,13 @@ fn a_node_of_another_authority_is_not_let_in() {
     bed.start_all().expect("started");
     let boss = elected_without_gamma(&mut bed);
     bed.logged(boss.index, "gamma");
+    bed.until("the cause in the status of both sides", |seen| {
+        let tells = |index: usize| {
+            let reasons = seen[index].status().map(|status| status.posture.reasons.concat());
+            reasons.is_some_and(|text| text.contains("a certificate of another authority"))
+        };
+        (tells(boss.index) && tells(GAMMA)).then_some(())
+    });
     bed.judge(Some(&boss));
 }
 

@@ -285,7 +285,7 @@ fn an_authority_is_replaced_by_hand_while_observers_are_attached() {
     let (old, new) = (bed.dir().join("ca"), bed.dir().join("new-ca"));
     let replace = ["ca", "replace", "--dir", old.to_str().expect("plain")];
     let (code, said) = ctl(&bed, 0, &replace);
-    assert!(code == Some(1) && said.contains("lock out the attached observers (1)"), "{said}");
+    assert!(code == Some(1) && said.contains("lock out the attached observers (1 "), "{said}");
     assert!(!old.join("ca.next.crt").exists());
     // Nobody signs with this directory.
     assert_eq!(ctl(&bed, 0, &[&replace[..], &["--force"]].concat()).0, Some(0));
@@ -333,6 +333,10 @@ fn the_members_show_a_check_that_fails_on_an_observer_and_then_that_it_is_gone()
     });
     bed.host_dies(1);
     says(&mut bed, 0, "that the observer is gone", |status| !status.observers.gone.is_empty());
+    let authority = bed.dir().join("ca");
+    let (code, said) =
+        ctl(&bed, 0, &["ca", "replace", "--dir", authority.to_str().expect("plain")]);
+    assert!(code == Some(1) && said.contains("lock out the attached observers (1 "), "{said}");
     let (_, said) = ctl(&bed, 0, &["member", "list", "--trouble"]);
     assert!(said.contains("gone since ") && said.contains(" UTC: web-1"), "{said}");
 }

@@ -1,8 +1,9 @@
 //! The store of two servers in trouble: wrong credentials, a record that is deleted or restored, a store
 //! that breaks its word, and a new authority that signs the record (election/PROTOCOL.md 6).
 
-use std::fs;
+use std::{fs, io};
 
+use bossctl::ca;
 use control::model::Status;
 use harness::store::{Mood, READER, RECORD_READER, StoreServer, TIE};
 use harness::{Bed, until};
@@ -10,6 +11,7 @@ use harness::{Bed, until};
 use crate::hooks_under_fire::ctl;
 use crate::pair::{prepare, promises, ready, start, tie, with_credentials, with_s3_keys};
 use crate::reloading::reload;
+use crate::renewing::let_sign;
 use crate::steps::{all_say, nobody_acts, replace_authority_by_hand, restart, stop_all};
 
 #[test]
@@ -205,6 +207,28 @@ fn the_authority_is_not_replaced_while_the_store_is_away() {
     let (code, said) = ctl(&bed, boss.index, &replace);
     assert!(code == Some(1) && said.contains("the store tie has no vote now"), "{said}");
     assert!(!authority.join("ca.next.crt").exists());
+}
+
+#[test]
+fn the_old_authority_stays_until_the_record_is_signed_anew() {
+    let (store, mut bed, boss) = start();
+    let (follower, authority) = (1 - boss.index, bed.dir().join("ca"));
+    let_sign(&bed, follower, &authority);
+    assert!(reload(&bed, follower).taken);
+    store.set(Mood::Away);
+    ca::replace(&authority, &mut io::sink()).expect("made");
+    let log = bed.node(follower).log();
+    until("that the replacement can go no further", || {
+        let log = fs::read_to_string(&log).ok()?;
+        let ends = ["the authority is replaced", "until the record in tie is signed anew"];
+        ends.iter().any(|end| log.contains(end)).then_some(())
+    });
+    bed.host_dies(boss.index);
+    store.set(Mood::Good);
+    let next = bed.boss_after(&boss);
+    bed.start_node(boss.index).expect("started");
+    bed.logged(follower, "the authority is replaced");
+    bed.judge(Some(&next));
 }
 
 #[test]

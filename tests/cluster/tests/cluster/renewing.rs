@@ -29,7 +29,7 @@ fn give(bed: &Bed, index: usize, from: i64, to: i64) {
 }
 
 /// Lets a node sign with the authority in this directory.
-fn let_sign(bed: &Bed, index: usize, authority: &Path) {
+pub(crate) fn let_sign(bed: &Bed, index: usize, authority: &Path) {
     let file = bed.node(index).dir.join("node.toml");
     let text = fs::read_to_string(&file).expect("ours");
     assert!(text.contains("[tls]\n"), "{text}");

@@ -73,7 +73,8 @@ fn a_rival_record_is_remembered_while_the_store_is_away() {
         (failed(), false, found()),
         (StoreAnswer::Missing, false, Rival::None),
     ] {
-        seat.handle(&mut node, StoreResult::Answer(1, answer, is_rival));
+        let origin = if is_rival { Origin::Rival } else { Origin::Unknown };
+        seat.handle(&mut node, StoreResult::Answer(1, answer, origin));
         assert_eq!(seat.report(clock::now(), None).rival, wanted);
     }
 }
@@ -127,7 +128,7 @@ fn only_a_record_that_knows_itself_keeps_the_servers_from_founding_a_cluster() {
         (strange(Some(Tag("1".into()))), true),
     ] {
         let what = format!("{answer:?}");
-        seat.handle(&mut node, StoreResult::Answer(1, answer, false));
+        seat.handle(&mut node, StoreResult::Answer(1, answer, Origin::Unknown));
         assert_eq!(seat.is_unborn, is_unborn, "{what}");
     }
 }

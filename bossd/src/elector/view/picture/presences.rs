@@ -140,6 +140,7 @@ mod tests {
 
     fn link(connected: bool) -> LinkStatus {
         LinkStatus {
+            is_foreign: false,
             peer: "beta".to_owned(),
             address: "10.0.0.2:26770".to_owned(),
             connected,

@@ -9,6 +9,14 @@ use crate::elector::view::picture::{Background, ExecutorLife};
 use crate::elector::view::store_status;
 use crate::ipc::Part;
 
+/// Returns the alarm about a member that cannot be told from another server.
+fn other_authority(peer: &str) -> String {
+    format!(
+        "the server at the address of {peer} answers with a certificate of another authority: compare \
+         `bossctl ca show` on both. One of them may have missed a replacement (bossctl(8), AUTHORITY)"
+    )
+}
+
 /// Returns the alarm about a member that runs a cluster of its own (M8).
 fn second_cluster(member: &str) -> String {
     format!(
@@ -70,7 +78,8 @@ impl Background {
             let refusal = refusal.filter(|_| !self.second_clusters.contains(&link.peer));
             let refusal =
                 refusal.map(|why| format!("{} runs, but is not connected; {why}", link.peer));
-            refusal.or_else(|| self.presences.gap(now, leader?, link))
+            let foreign = || link.is_foreign.then(|| other_authority(&link.peer));
+            refusal.or_else(foreign).or_else(|| self.presences.gap(now, leader?, link))
         });
         let told = told.chain(gaps.map(|text| (Degraded, text)));
         let named = |(level, text)| model::Alarm { level, text: format!("{me}: {text}") };
