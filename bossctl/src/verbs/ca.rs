@@ -74,7 +74,8 @@ fn refuse_harm(args: &Args, dir: &Path) -> Result<(), Failure> {
     if let Some(store) = status.members.iter().find(|it| it.store.is_some() && !it.votes_now()) {
         return Err(Failure::No(format!(
             "the store {} has no vote now, and its record must be signed anew: `bossctl status` says \
-             what to do first. With --force, the old authority stays valid until then",
+             what to do first. With --force, the replacement waits for the store, or the record loses \
+             its vote (bossctl(8), AUTHORITY)",
             store.name
         )));
     }
@@ -82,7 +83,7 @@ fn refuse_harm(args: &Args, dir: &Path) -> Result<(), Failure> {
     match status.observers.attached as usize + status.observers.gone.len() {
         0 => Ok(()),
         count => Err(Failure::No(format!(
-            "this would lock out the attached observers ({count} within the last hour), because only \
+            "this would lock out the attached observers ({count} here or gone), because only \
              members get the new authority. Replace it by hand on all servers: see bossctl(8), \
              AUTHORITY. With --force, each observer needs new certificates and an empty state \
              directory afterwards"

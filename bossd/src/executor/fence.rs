@@ -160,7 +160,7 @@ async fn log_output(program: String, pipe: Option<impl AsyncRead + Unpin>) -> io
         let Some(line) = lines.next_segment().await? else { break };
         info!("{program}: {}", printable(&line));
     }
-    if pipe.read(&mut [0]).await? > 0 {
+    if lines.next_segment().await?.is_some() || pipe.read(&mut [0]).await? > 0 {
         info!("{program}: further output is dropped");
     }
     tokio::io::copy(&mut pipe, &mut tokio::io::sink()).await.map(drop)
@@ -272,12 +272,13 @@ mod tests {
                 let mut runtime = tokio::runtime::Builder::new_current_thread();
                 runtime.enable_all().build().expect("a runtime").block_on(async {
                     // The command ends only after most of its output was read.
-                    let floods = "echo 'wrong password' >&2; yes | head -c 1000000";
+                    let floods = "echo 'wrong password' >&2; seq 600 >&2; yes | head -c 10000000";
                     assert_eq!(run(floods, 0o755, SOON).await.0, Ok(()));
                 });
             });
             assert_eq!(log.matches("/fence: y\n").count(), MOST_LINES);
-            assert!(log.contains("/fence: wrong password") && log.contains("is dropped"), "{log}");
+            assert!(log.contains("/fence: wrong password"), "{log}");
+            assert_eq!(log.matches("is dropped").count(), 2, "{log}");
         });
     }
 

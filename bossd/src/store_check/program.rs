@@ -79,8 +79,19 @@ impl DirectProgramStore {
         let all = async { tokio::join!(write, read(stdout), read(stderr), child.wait()) };
         let ended = tokio::time::timeout(PATIENCE, all).await;
         let ((), output, errors, status) = ended.map_err(|_| {
-            Failure::Unknown(told(&format!("did not end within {} s", PATIENCE.as_secs())))
+            Failure::Unknown(match child.try_wait() {
+                Ok(Some(_)) => {
+                    told(&"has left a process with its output: redirect that to /dev/null")
+                }
+                _ => told(&format!("did not end within {} s", PATIENCE.as_secs())),
+            })
         })?;
+        if output.len().max(errors.len()) as u64 == MOST_OUTPUT {
+            return Err(Failure::Unknown(told(&format!(
+                "wrote more than {} KiB",
+                MOST_BYTES / 1024
+            ))));
+        }
         let status = status.map_err(|error| Failure::Unknown(told(&error)))?;
         let errors = String::from_utf8_lossy(&errors);
         Ok(Ended { status, output, complaint: complaint(errors.lines()) })
@@ -147,5 +158,9 @@ mod tests {
         assert_eq!(found("printf '7 \\ntext'").await, Ok(Some(object)));
         let blank = found("printf ' \\ntext'").await;
         assert!(matches!(blank, Err(Failure::Unknown(_))), "{blank:?}");
+        for (script, why) in [("yes", "wrote more than"), ("sleep 7 &", "has left a process")] {
+            let failure = found(script).await.expect_err("no answer").to_string();
+            assert!(failure.contains(why), "{failure}");
+        }
     }
 }

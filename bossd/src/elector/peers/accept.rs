@@ -114,8 +114,9 @@ impl Introduction {
             return Ok(Arrival::Newcomer(connection));
         }
         match self.welcome(shared, &connection).await {
-            Ok((Hello { incarnation, features, .. }, facts)) => {
-                let candidate = CandidateConnection { connection, incarnation, features, facts };
+            Ok((Hello { incarnation, features, unborn, .. }, facts)) => {
+                let candidate =
+                    CandidateConnection { connection, incarnation, features, unborn, facts };
                 Ok(Arrival::Member(candidate))
             }
             Err(Setback::Refused(why)) => {

@@ -74,6 +74,7 @@ pub(super) async fn dial(
             connection,
             incarnation: welcome.incarnation,
             features: welcome.features,
+            unborn: welcome.unborn,
             facts: ConnectionFacts {
                 session: welcome.session,
                 id,

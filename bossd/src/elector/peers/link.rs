@@ -38,6 +38,8 @@ pub(super) struct CandidateConnection {
     pub(super) incarnation: u128,
     /// The features in the peer's Hello.
     pub(super) features: u64,
+    /// The peer has no committed cluster state.
+    pub(super) unborn: bool,
     pub(super) facts: ConnectionFacts,
 }
 
@@ -225,9 +227,9 @@ impl PeerLink {
 
     fn use_connection(&mut self, new: &CandidateConnection) -> watch::Receiver<WriterMode> {
         let (mode, receiver) = watch::channel(WriterMode::Run);
-        let CandidateConnection { incarnation, features, .. } = *new;
+        let CandidateConnection { incarnation, features, unborn, .. } = *new;
         let in_use = InUse { connection: new.connection.clone(), incarnation, features, mode };
-        if let Some(old) = self.peer.connect(in_use) {
+        if let Some(old) = self.peer.connect(in_use, unborn) {
             // This fails if the old channel has just ended.
             let _ = old.mode.send(WriterMode::HandOver);
         }

@@ -13,7 +13,6 @@ use tokio::sync::{Notify, watch};
 
 use super::cutoff::CutOff;
 use super::elsewhere::Elsewhere;
-use super::hello::FOUNDS;
 use super::lines::BETWEEN_LINES;
 use super::setback::{ENDED, MALFORMED, REFUSED, Setback};
 use super::wire::is_report;
@@ -227,7 +226,7 @@ impl PeerState {
     }
 
     /// Makes `next` the connection in use, and returns the previous one.
-    pub(super) fn connect(&self, next: InUse) -> Option<InUse> {
+    pub(super) fn connect(&self, next: InUse, is_unborn: bool) -> Option<InUse> {
         self.elsewhere.begin_again();
         let mut state = self.lock();
         if state.in_use.is_none() {
@@ -235,7 +234,7 @@ impl PeerState {
         }
         state.was_connected = true;
         // A connection is no cluster state yet: it can be lost before that arrives.
-        state.has_started_without_me &= next.features & FOUNDS == 0;
+        state.has_started_without_me &= !is_unborn;
         state.announced = Some(next.features);
         state.said = [None, None];
         state.in_use.replace(next)

@@ -197,7 +197,9 @@ async fn a_new_node_remembers_a_started_cluster_until_its_member_has_no_state_ei
     beta.connected("alpha").await;
     assert_eq!(beta.peers.started_without_me().as_deref(), Some("alpha"));
     alpha.peers.close("bossd stops").await;
-    let _alpha = Node::start(PeerSettings { listen: free_address(), ..new("alpha") });
+    // It is an observer in its new file.
+    let _alpha =
+        Node::start(PeerSettings { listen: free_address(), founds: false, ..new("alpha") });
     until(|| beta.peers.started_without_me().is_none()).await;
 }
 

@@ -84,13 +84,19 @@ pub(super) async fn read(
             let mut said = said.borrow_mut();
             said.bytes = said.bytes.saturating_add(count);
             total = total.saturating_add(count);
-            if total <= LOOKED_AT || said.watcher.is_some() {
-                for byte in &buffer[..count] {
-                    match byte {
-                        b'\n' => said.add(stream, &std::mem::take(&mut line)),
-                        _ if line.len() < 4 * LONGEST_LINE => line.push(*byte),
-                        _ => {}
-                    }
+            let mut bytes = &buffer[..count];
+            if total > LOOKED_AT
+                && said.watcher.is_none()
+                && let Some(tail) = last_lines(bytes)
+            {
+                line.clear();
+                bytes = tail;
+            }
+            for byte in bytes {
+                match byte {
+                    b'\n' => said.add(stream, &std::mem::take(&mut line)),
+                    _ if line.len() < 4 * LONGEST_LINE => line.push(*byte),
+                    _ => {}
                 }
             }
             let is_of_a_child = said.bytes_at_end.is_some_and(|at| said.bytes - at > IN_PIPES);
@@ -107,11 +113,17 @@ pub(super) async fn read(
     said.borrow_mut().add(stream, &line);
 }
 
+/// Returns the last complete lines and what follows them, if there are more than those.
+fn last_lines(bytes: &[u8]) -> Option<&[u8]> {
+    let mut ends = bytes.iter().enumerate().rev().filter(|(_, byte)| **byte == b'\n');
+    ends.nth(LAST_LINES).map(|(at, _)| &bytes[at + 1..])
+}
+
 const LAST_LINES: usize = 3;
 /// In characters.
 const LONGEST_LINE: usize = 200;
 const BUFFER: usize = 1024;
-/// Without a watcher, the further bytes of a stream are only counted.
+/// Without a watcher, only the last lines of each further read are looked at.
 const LOOKED_AT: usize = 64 * 1024;
 /// What two pipes hold. More than that after the end of a program comes from a child of it.
 const IN_PIPES: usize = 2 * 64 * 1024;

@@ -67,12 +67,10 @@ async fn a_run_ends_with_its_main_process_although_a_child_floods() {
 
 #[tokio::test]
 async fn the_error_after_a_long_page_is_kept() {
-    let page = WorkerProgram {
-        most_output: 1024 * 1024,
-        ..shell("head -c 500000 /dev/zero | tr '\\0' x; echo timeout >&2; exit 28")
-    };
+    let page =
+        WorkerProgram { most_output: 1024 * 1024, ..shell("seq 100000; echo timeout; exit 28") };
     let run = run(&page, &Spared::default(), std::future::pending()).await;
-    assert!(run.said.contains(&"timeout".to_owned()), "{run:?}");
+    assert_eq!(run.said, ["99999", "100000", "timeout"]);
 }
 
 #[tokio::test]
