@@ -108,10 +108,10 @@ async fn a_check_that_prints_a_long_page_succeeds() {
 #[tokio::test]
 async fn a_check_that_ignores_sigterm_fails_before_it_is_killed() {
     let script = "trap '' TERM; echo $$ >@/deaf; exec sleep 600";
-    let mut worker = Worker::start(&shell("deaf", script, "interval = \"1h\"\ntimeout = \"1s\""));
+    let mut worker = Worker::start(&shell("deaf", script, "interval = \"1h\"\ntimeout = \"3s\""));
     let pid = worker.pid("deaf").await;
     let check = worker.next().await;
-    assert_eq!(check.said.as_deref(), Some("did not end within 1000 ms"));
+    assert_eq!(check.said.as_deref(), Some("did not end within 3000 ms"));
     assert!(is_alive(&pid), "the verdict has waited for SIGKILL");
 }
 

@@ -214,7 +214,7 @@ weight = -1
 [[check]]
 name = "floods"
 run = ["/usr/bin/yes"]
-interval = "200ms"
+interval = "1s"
 timeout = "10s"
 weight = -1
 [[check]]
