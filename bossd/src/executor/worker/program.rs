@@ -19,6 +19,7 @@ use election::Span;
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::{Pid, getpgid};
 use tokio::process::{Child, Command};
+use tokio::sync::Notify;
 
 pub(super) use self::output::one_line;
 use self::output::{OutputSoFar, Stream, read};
@@ -98,7 +99,18 @@ pub(super) async fn run_followed(
     cut: impl Future<Output = Interruption>,
     follower: Option<Rc<dyn ProgramWatcher>>,
 ) -> Run {
-    run_with(program, spared, cut, follower, None).await
+    run_with(program, spared, cut, follower, None, &Notify::new()).await
+}
+
+/// The same for a caller that does not want to wait for the end of a program that is cut off. It hears
+/// through `is_cut_off` that the program was still running, and has got SIGTERM.
+pub(super) async fn run_telling(
+    program: &WorkerProgram,
+    spared: &Spared,
+    cut: impl Future<Output = Interruption>,
+    is_cut_off: &Notify,
+) -> Run {
+    run_with(program, spared, cut, None, None, is_cut_off).await
 }
 
 /// The same for a program that gets a text and answers with one. Only what it writes to its standard
@@ -109,7 +121,7 @@ pub(super) async fn run_exchange(
     cut: impl Future<Output = Interruption>,
     exchange: &Exchange,
 ) -> Run {
-    run_with(program, spared, cut, None, Some(exchange)).await
+    run_with(program, spared, cut, None, Some(exchange), &Notify::new()).await
 }
 
 async fn run_with(
@@ -118,6 +130,7 @@ async fn run_with(
     cut: impl Future<Output = Interruption>,
     follower: Option<Rc<dyn ProgramWatcher>>,
     exchange: Option<&Exchange>,
+    is_cut_off: &Notify,
 ) -> Run {
     let begun = clock::now();
     let said = RefCell::new(OutputSoFar::for_watcher(follower.clone()));
@@ -136,7 +149,8 @@ async fn run_with(
             if let (Some(follower), Some(pid)) = (follower, child.id()) {
                 follower.started(pid);
             }
-            let outcome = attend(&mut child, cut, &said, program.most_output, exchange).await;
+            let outcome =
+                attend(&mut child, cut, &said, program.most_output, exchange, is_cut_off).await;
             // A child that was waited for has no id.
             (outcome, child.id().map(|pid| (pid, guard)))
         }
@@ -218,6 +232,7 @@ async fn attend(
     said: &RefCell<OutputSoFar>,
     most_output: usize,
     exchange: Option<&Exchange>,
+    is_cut_off: &Notify,
 ) -> Result<(), String> {
     let group = child.id().map(|pid| Pid::from_raw(pid.cast_signed()));
     let (stdin, stdout, stderr) = (child.stdin.take(), child.stdout.take(), child.stderr.take());
@@ -264,6 +279,7 @@ async fn attend(
     };
     let signal = |signal: Signal| group.map(|group| killpg(group, signal));
     let _ = signal(Signal::SIGTERM);
+    is_cut_off.notify_one();
     tokio::select! {
         _ = child.wait() => return Err(text(cut)),
         never = reading.as_mut() => match never {},

@@ -83,22 +83,19 @@ async fn run_once(
     reporter: &mut CheckReporter,
     stop: &mut watch::Receiver<()>,
 ) -> (Run, bool) {
-    let (timeout, is_over) = (Interruption::Timeout(check.timeout), Notify::new());
+    let (timeout, is_cut_off) = (Interruption::Timeout(check.timeout), Notify::new());
     let wanted = stop.clone();
     let cut = async {
         tokio::select! {
             () = stopped(stop) => Interruption::Stop,
-            () = pause(check.timeout) => {
-                is_over.notify_one();
-                timeout
-            }
+            () = pause(check.timeout) => timeout,
         }
     };
     let goes_on = async {
-        is_over.notified().await;
+        is_cut_off.notified().await;
         pause(LAST_WORDS).await;
     };
-    let mut running = pin!(program::run(program, spared, cut));
+    let mut running = pin!(program::run_telling(program, spared, cut, &is_cut_off));
     tokio::select! {
         biased;
         run = running.as_mut() => return (run, false),

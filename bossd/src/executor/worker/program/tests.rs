@@ -98,7 +98,9 @@ async fn a_program_that_has_ended_while_the_worker_stood_still_is_not_reported_a
         }
         Interruption::Timeout(Span::from_secs(1))
     });
-    assert_eq!(attend(&mut child, cut, &RefCell::default(), 4096, None).await, Ok(()));
+    let is_cut_off = Notify::new();
+    assert_eq!(attend(&mut child, cut, &RefCell::default(), 4096, None, &is_cut_off).await, Ok(()));
+    assert!(!pin!(is_cut_off.notified()).enable(), "a check would fail");
 }
 
 #[tokio::test]
