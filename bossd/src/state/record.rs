@@ -158,12 +158,13 @@ impl RecordText {
         }
     }
 
-    /// Parses a record. `state` is that of this server: only its voters can have written the record.
+    #[cfg(test)]
     pub fn parse(&self, bytes: &[u8], state: &ClusterState) -> Result<Record, NoRecord> {
         self.parse_with_issuer(bytes, state).map(|(record, _)| record)
     }
 
-    /// Also returns the authority on which the signature of the record depends.
+    /// Parses a record. `state` is that of this server: only its voters can have written the record.
+    /// Also returns the authority on which its signature depends.
     pub fn parse_with_issuer(
         &self,
         bytes: &[u8],
