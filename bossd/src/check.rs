@@ -8,6 +8,8 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
+use election::ClusterId;
+
 use crate::args::Checking;
 use crate::config::{Clashes, Config, HooksConfig};
 use crate::executor::followers::outlived;
@@ -15,8 +17,10 @@ use crate::executor::network;
 use crate::executor::{store_files, tls_files};
 use crate::hooks::report::{HooksReport, report};
 use crate::hooks::{startable, trust};
+use crate::state::directory::{self, Owner, StateDirError};
 use crate::state::own_address::with_own_address;
 use crate::state::settings_copy;
+use crate::tls::{ClusterKind, cluster_ids};
 use crate::{config, sys, sysexits};
 
 /// Checks the configuration with cluster.toml at `path`. Returns the exit status.
@@ -53,6 +57,9 @@ pub fn run(path: &Path, how: &Checking) -> u8 {
     }
     if let Some(why) = (!how.elsewhere).then(|| unusable_fence(&config)).flatten() {
         let _ = writeln!(text, "\nwarning\n  [fence] would fail, so a failover would wait: {why}");
+    }
+    if let Some(why) = (!how.elsewhere).then(|| refused_state(&config)).flatten() {
+        let _ = writeln!(text, "\nwarning\n  bossd would not start with the present state: {why}");
     }
     match tls_files::report(&config, how.elsewhere) {
         // Certificates on this machine belong to something else.
@@ -99,6 +106,17 @@ fn unusable_fence(config: &Config) -> Option<String> {
         return Some(format!("{0} is not an executable file; run chmod +x {0}", program.display()));
     }
     startable::check(program).err().map(|why| why.to_string())
+}
+
+/// Returns why the state of this server does not suit the configuration. This is no error of the files:
+/// they may be a draft for a new cluster.
+fn refused_state(config: &Config) -> Option<StateDirError> {
+    let authorities = tls_files::read(&config.tls).ok().filter(|_| !config.node.shadow)?.ca.pem;
+    let ids = cluster_ids(&authorities, &config.cluster.name, ClusterKind::Real).ok()?;
+    let clusters: Vec<_> = ids.into_iter().map(ClusterId).collect();
+    let owner =
+        (!clusters.is_empty()).then(|| Owner { clusters, node: config.node.name.clone() })?;
+    directory::refusal(&config.node.state_directory, &owner)
 }
 
 /// Returns the beginning of the report. `other` is the member that is checked in place of this machine.

@@ -5,16 +5,16 @@ use std::fs;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
-use super::{Config, NODE_FILE, Sources, parse_kept, read};
+use super::{Config, NODE_FILE, Sources, parse_kept, read, store_of};
 
 /// What two clusters on one server cannot both use. Each text names the other cluster and its file.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Clashes {
     /// Virtual and HTTP addresses. Nothing else prevents that both clusters use them.
     pub refused: Vec<String>,
-    /// Ports, sockets and directories. While one bossd uses them, the other one does not start, or has
-    /// another control socket. The first release accepted these files, and the other cluster may be out of
-    /// use.
+    /// Ports, sockets, directories and keys in a store. While one bossd uses them, the other one does not
+    /// start, has another control socket, or has no third vote. The first release accepted these files, and
+    /// the other cluster may be out of use.
     pub warnings: Vec<String>,
 }
 
@@ -50,6 +50,9 @@ impl Clashes {
             && collide(http.listen, theirs.listen)
         {
             self.refused.push(text(&format!("[http] listen {}", http.listen)));
+        }
+        if let Some(store) = store_of(own).filter(|store| store_of(other) == Some(store)) {
+            self.warnings.push(text(&format!("[[member]] address {store}")));
         }
         let (node, theirs) = (&own.node, &other.node);
         if is_same_port(&node.listen, &theirs.listen) {
@@ -212,6 +215,24 @@ mod tests {
         let warnings = ["[node] listen 10.0.0.1:26770", "[control] socket /run/of-a-test.sock"];
         assert_eq!(starts(&found.warnings), warnings);
         assert_eq!(found.all().count(), 3);
+    }
+
+    #[test]
+    fn a_shared_key_in_a_store_is_named() {
+        let with = |key: &str| {
+            format!(
+                "[[member]]\nname = \"beta\"\naddress = \"10.0.0.2:1\"\n[[member]]\nname = \"tie\"\n\
+                 kind = \"witness\"\naddress = \"etcd:https://10.0.0.3:2379/{key}\"\n"
+            )
+        };
+        let etc = etc(&[
+            ("boss@db/cluster.toml", "db", 1, &with("db")),
+            ("boss@mail/cluster.toml", "mail", 2, &with("mail")),
+            ("boss@web/cluster.toml", "web", 3, &with("db")),
+        ]);
+        let found = clashes(&etc, "boss@web/cluster.toml");
+        let [warning] = &found.warnings[..] else { panic!("{found:?}") };
+        assert!(warning.contains(":2379/db: the cluster db on this server"), "{warning}");
     }
 
     #[test]

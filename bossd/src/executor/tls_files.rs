@@ -27,7 +27,7 @@ const FIRST_ORDINARY_USER: u32 = 1000;
 const EVERY: Span = Span::from_secs(5);
 
 /// Reads the three files, or returns an error for each that cannot be read.
-pub(super) fn read(tls: &TlsConfig) -> Result<TlsMaterial, Vec<TlsError>> {
+pub(crate) fn read(tls: &TlsConfig) -> Result<TlsMaterial, Vec<TlsError>> {
     let mut problems = Vec::new();
     let mut take = |path: &Path| match read_file(path, LONGEST_FILE) {
         Ok(pem) => TlsFile { path: path.to_owned(), pem },

@@ -232,6 +232,14 @@ pub fn own_claim(path: &Path) -> Result<Option<election::Epoch>, StateDirError> 
     }))
 }
 
+/// Returns why a start would refuse the state file under `path`. A daemon may be using the directory, so
+/// only what one read of the file shows counts.
+pub fn refusal(path: &Path, owner: &Owner) -> Option<StateDirError> {
+    use StateDirError::{Foreign, Newer, Unusable};
+    let checked = read(path).transpose()?.and_then(|stored| check_owner(path, stored, owner));
+    checked.err().filter(|error| matches!(error, Foreign { .. } | Newer { .. } | Unusable { .. }))
+}
+
 /// Returns the entry of `node` in the member list of the cluster, if the state file under `path` is
 /// that of this node and its cluster has started. The cluster's list counts, and cluster.toml may be
 /// older.

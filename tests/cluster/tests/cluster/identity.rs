@@ -49,6 +49,25 @@ fn a_node_of_another_cluster_name_is_not_let_in() {
 }
 
 #[test]
+fn the_check_warns_of_the_state_of_a_former_authority() {
+    let mut bed = Bed::prepare(&three());
+    bed.start_all().expect("started");
+    bed.boss();
+    bed.until("a gamma that answers", |seen| seen[GAMMA].status().map(|_| ()));
+    let report = || {
+        let mut command = std::process::Command::new(harness::bossd());
+        let output =
+            command.arg("--check").arg(bed.node(GAMMA).config()).output().expect("it runs");
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8_lossy(&output.stdout).into_owned()
+    };
+    assert!(!report().contains("would not start"));
+    issue_from_another_authority(&bed, "test");
+    let said = report();
+    assert!(said.contains("would not start") && said.contains("belongs to gamma of"), "{said}");
+}
+
+#[test]
 fn a_certificate_of_another_node_is_refused_at_the_start() {
     let mut bed = Bed::prepare(&three());
     for file in ["node.crt", "node.key"] {
