@@ -42,6 +42,7 @@ pub mod names;
 pub mod own_program;
 pub mod parent;
 mod proc_stat;
+mod program_store;
 pub mod state;
 pub mod store_check;
 pub mod sys;

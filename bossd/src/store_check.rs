@@ -1,8 +1,6 @@
 //! `bossd --check-store`: tries out the store that has the third vote of two servers, and says whether
 //! the timing of the cluster suits it. It needs no running daemon, and writes only beside the record.
 
-mod program;
-
 use std::fmt::Write as _;
 use std::io::{self, Write as _};
 use std::path::Path;
@@ -12,16 +10,18 @@ use std::time::Duration;
 use election::{Profile, Span, Timing};
 use store::check::{Figures, Unfit, check};
 use store::{Client, Credentials, Kind, Place, Store};
-use tokio::runtime::Builder;
+use tokio::runtime::{Builder, Runtime};
+use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::LocalSet;
 
-use self::program::DirectProgramStore;
-use crate::account::Account;
 use crate::args::StoreChecking;
 use crate::config::{self, Config, Source, Sources};
 use crate::elector::view::store_status::lease_for;
+use crate::executor::runner::tree::become_subreaper;
 use crate::executor::store_files;
+use crate::executor::worker::store_program::{StoreProgram, end_all_runs};
 use crate::names::{Found, Question};
+use crate::program_store::ProgramStore;
 use crate::state::own_address::with_own_address;
 use crate::state::record::{named_cluster, other_cluster, other_data};
 use crate::state::settings_copy;
@@ -56,10 +56,8 @@ struct CheckedStore {
     place: Place,
     credentials: Option<Credentials>,
     ca_pem: Vec<u8>,
-    /// The user that runs the program of the store.
-    user: Option<Account>,
-    /// What that program gets, as from the daemon.
-    environment: [(&'static str, String); 2],
+    /// Used only if the address names a program.
+    program: StoreProgram,
     timing: Timing,
     /// The cluster whose record may be there. `None` if no configuration was read.
     cluster: Option<String>,
@@ -89,7 +87,6 @@ impl CheckedStore {
         // An invalid address is not repeated, because it could contain a password.
         let place = Place::parse(address).map_err(|why| format!("--address: {why}"))?;
         let files = store_files::read_for(config.store.as_ref(), Some(address))?;
-        let settings = config.store.as_ref();
         let credentials = store_files::credentials(&config, &files, &place)?;
         store_files::check_client(&place, credentials.clone(), &files)?;
         Ok(Self {
@@ -97,11 +94,7 @@ impl CheckedStore {
             place,
             credentials,
             ca_pem: files.ca_pem,
-            user: settings.and_then(|settings| settings.user.clone()),
-            environment: [
-                ("BOSS_CLUSTER", config.cluster.name.clone()),
-                ("BOSS_NODE", config.node.name.to_string()),
-            ],
+            program: StoreProgram::at(address, &config),
             timing: config.cluster.state.timing,
             cluster: has_cluster.then(|| config.cluster.name.clone()),
         })
@@ -111,13 +104,11 @@ impl CheckedStore {
     fn try_out(&self) -> Result<Findings, String> {
         // bossd itself checks the same store, also while this check runs.
         let host = config::host_name().unwrap_or_default();
-        let beside = self.place.beside(&format!(".check-{host}-by-hand"));
+        let suffix = format!(".check-{host}-by-hand");
         let runtime = Builder::new_current_thread().enable_all().build();
         let runtime = runtime.map_err(|error| error.to_string())?;
-        if let (Some(record), Some(beside)) = (self.place.program(), beside.program()) {
-            let store = |argv| DirectProgramStore::new(argv, self.user.as_ref(), &self.environment);
-            let both = self.check_both(store(record)?, store(beside)?);
-            return LocalSet::new().block_on(&runtime, both);
+        if self.place.program().is_some() {
+            return self.try_out_program(runtime, suffix);
         }
         let addresses = addresses(self.place.host())?;
         let store = |place| {
@@ -125,8 +116,33 @@ impl CheckedStore {
             client.set_addresses(addresses.clone());
             Ok::<_, String>(client)
         };
-        let both = self.check_both(store(self.place.clone())?, store(beside)?);
+        let both = self.check_both(store(self.place.clone())?, store(self.place.beside(&suffix))?);
         LocalSet::new().block_on(&runtime, both)
+    }
+
+    /// Runs the program as the worker does, and leaves none of its processes.
+    fn try_out_program(&self, runtime: Runtime, suffix: String) -> Result<Findings, String> {
+        become_subreaper().map_err(|error| error.to_string())?;
+        let (address, caller) = (&self.address, &self.program);
+        let store =
+            |beside| ProgramStore { address: address.clone(), beside, caller: caller.clone() };
+        let findings = LocalSet::new().block_on(&runtime, async {
+            tokio::select! {
+                biased;
+                // Each run has its own process group, which Ctrl-C does not reach.
+                ended = interruption() => Err(match ended {
+                    Ok(()) => "the check was interrupted".to_owned(),
+                    Err(error) => error.to_string(),
+                }),
+                findings = self.check_both(store(None), store(Some(suffix))) => findings,
+            }
+        });
+        // A thread may still be starting the program.
+        runtime.shutdown_timeout(LAST_START);
+        if let Ok(runtime) = Builder::new_current_thread().enable_all().build() {
+            runtime.block_on(end_all_runs());
+        }
+        findings
     }
 
     /// Checks that the place of the record is free or has the cluster's record, and then the object
@@ -194,6 +210,21 @@ impl CheckedStore {
             }
         }
         text
+    }
+}
+
+/// A start that takes longer waits for a disk.
+const LAST_START: Duration = Duration::from_secs(1);
+
+/// Waits for a signal that would end this process.
+async fn interruption() -> io::Result<()> {
+    let mut interrupt = signal(SignalKind::interrupt())?;
+    let mut terminate = signal(SignalKind::terminate())?;
+    let mut hangup = signal(SignalKind::hangup())?;
+    tokio::select! {
+        _ = interrupt.recv() => Ok(()),
+        _ = terminate.recv() => Ok(()),
+        _ = hangup.recv() => Ok(()),
     }
 }
 

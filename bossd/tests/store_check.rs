@@ -4,7 +4,11 @@
 use std::fs::{self, Permissions};
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::Path;
-use std::process::Command;
+use std::process::{Command, Stdio};
+
+use nix::sys::signal::{Signal, kill};
+use nix::sys::stat::Mode;
+use nix::unistd::{Pid, mkfifo};
 
 /// The record is a file. Its first line is the version. A lock makes each swap a single step.
 const STORE: &str = r#"#!/bin/sh
@@ -33,16 +37,21 @@ fn check(directory: &Path, condition: &str) -> (Option<i32>, String) {
 }
 
 fn check_script(directory: &Path, script: &str, mode: u32) -> (Option<i32>, String) {
+    let output = command(directory, script, mode).output().expect("it runs");
+    let text = [output.stdout, output.stderr].concat();
+    (output.status.code(), String::from_utf8_lossy(&text).into_owned())
+}
+
+/// Returns the command that checks this script.
+fn command(directory: &Path, script: &str, mode: u32) -> Command {
     let program = directory.join("store");
     fs::write(&program, script).expect("ours");
     fs::set_permissions(&program, Permissions::from_mode(mode)).expect("ours");
     let address = format!("run:{} {}", program.display(), directory.join("web").display());
     let missing = directory.join("cluster.toml");
     let mut command = Command::new(env!("CARGO_BIN_EXE_bossd"));
-    let output = command.arg("--check-store").arg(missing).args(["--address", &address]).output();
-    let output = output.expect("it runs");
-    let text = [output.stdout, output.stderr].concat();
-    (output.status.code(), String::from_utf8_lossy(&text).into_owned())
+    command.arg("--check-store").arg(missing).args(["--address", &address]);
+    command
 }
 
 #[test]
@@ -103,6 +112,56 @@ fn a_program_that_cannot_be_started_is_refused_with_the_remedy() {
         let (status, said) = check_script(directory.path(), &script, mode);
         assert!(status == Some(78) && said.contains(remedy), "{said}");
     }
+}
+
+#[test]
+fn a_program_that_leaves_a_process_with_its_output_fails_as_it_does_in_the_daemon() {
+    let directory = tempfile::tempdir().expect("a directory");
+    // The child ends within the time limit of a request.
+    let child = "sleep 3 &";
+    for script in [format!("{child} echo 1"), format!("{child} exit 1")] {
+        let (status, said) = check_script(directory.path(), &format!("#!/bin/sh\n{script}"), 0o755);
+        assert!(status == Some(1) && said.contains("redirect that to /dev/null"), "{said}");
+    }
+}
+
+/// Starts a child in another session, which writes its process id to the named pipe `pid` beside it.
+const LEAVES_A_CHILD: &str = r#"#!/bin/sh
+setsid sh -c 'echo $$ >"$0"; exec sleep 60' "${0%/*}/pid" >/dev/null 2>&1 &
+wait
+"#;
+
+#[test]
+fn no_process_of_the_program_outlives_a_check_that_fails_or_is_interrupted() {
+    for signal in [None, Some(Signal::SIGINT), Some(Signal::SIGTERM)] {
+        let directory = tempfile::tempdir().expect("a directory");
+        let pipe = directory.path().join("pid");
+        mkfifo(&pipe, Mode::S_IRWXU).expect("ours");
+        let mut command = command(directory.path(), LEAVES_A_CHILD, 0o755);
+        let mut check = command.stderr(Stdio::null()).spawn().expect("it runs");
+        let child = fs::read_to_string(&pipe).expect("ours").trim().parse().expect("a number");
+        kill(Pid::from_raw(check.id().cast_signed()), signal).expect("it runs");
+        assert!(!check.wait().expect("it ends").success());
+        let status = fs::read_to_string(format!("/proc/{child}/status")).unwrap_or_default();
+        let lives = !status.is_empty() && !status.contains("(zombie)");
+        if lives {
+            kill(Pid::from_raw(child), Signal::SIGKILL).expect("ours");
+        }
+        assert!(!lives, "{signal:?}");
+    }
+}
+
+#[test]
+fn a_process_that_the_shell_has_started_for_the_report_is_not_killed() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let check = command(directory.path(), &STORE.replace("CONDITION", KEEPS_ITS_WORD), 0o755);
+    let mut shell = Command::new("bash");
+    shell
+        .args(["-c", r#"exec "$@" > >(cat)"#, "-"])
+        .arg(check.get_program())
+        .args(check.get_args());
+    let said = shell.output().expect("it runs").stdout;
+    assert!(String::from_utf8_lossy(&said).contains("can be a witness"));
 }
 
 #[test]

@@ -2,7 +2,6 @@
 
 use std::fmt;
 
-use ::store::Object;
 use serde::{Deserialize, Serialize};
 
 /// The files for the connection to a store.
@@ -46,35 +45,9 @@ pub enum ProgramVerb {
 /// word: there is no object, or it was changed.
 pub type ProgramOutput = Option<Vec<u8>>;
 
-/// As long as the tags of real stores.
-const LONGEST_TAG: usize = 1024;
-
-/// Splits what the program has written: the first line is the tag. Returns `None` if it is not valid.
-pub fn object_in(mut output: Vec<u8>) -> Option<Object> {
-    let end = output.iter().position(|byte| *byte == b'\n').unwrap_or(output.len());
-    let bytes = output.split_off(output.len().min(end + 1));
-    let tag = String::from_utf8(output).unwrap_or_default().trim().to_owned();
-    let is_valid = !tag.is_empty() && tag.len() <= LONGEST_TAG && !tag.contains(char::is_control);
-    is_valid.then_some(Object { tag, bytes })
-}
-
-/// Returns the end of what a program has written to its standard error, in one line. Programs such as
-/// psql follow an error with its place or a hint.
-pub fn complaint<'l>(lines: impl DoubleEndedIterator<Item = &'l str>) -> String {
-    let mut last: Vec<_> = lines.rev().take(3).map(str::trim).collect();
-    last.reverse();
-    last.join(" ")
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn an_error_of_several_lines_keeps_its_cause() {
-        let said = "connecting\nERROR:  no such table\nLINE 1: SELECT\n        ^\n";
-        assert_eq!(complaint(said.lines()), "ERROR:  no such table LINE 1: SELECT ^");
-    }
 
     #[test]
     fn the_credentials_are_not_shown() {

@@ -14,11 +14,12 @@ use tokio::task::{LocalSet, spawn_blocking, spawn_local};
 use tracing::info;
 
 use super::fitness::{self, FILE, FitnessResult, NoVerdict};
-use super::program::{ProgramStore, Programs};
+use super::program::Programs;
 use super::trial::{TrialResult, try_write};
 use crate::clock;
 use crate::elector::look_ups::LookUps;
 use crate::ipc::store::StoreFiles;
+use crate::program_store::ProgramStore;
 use crate::state::record::{NoRecord, RecordText};
 use crate::tls::AuthorityId;
 
@@ -242,7 +243,7 @@ async fn ask(
 /// An object in the store.
 enum StoreObject {
     Remote(Rc<Remote>),
-    Program(ProgramStore),
+    Program(ProgramStore<Programs>),
 }
 
 impl StoreObject {
@@ -254,7 +255,7 @@ impl StoreObject {
             return Ok(Self::Program(ProgramStore {
                 address,
                 beside,
-                programs: helpers.programs.clone(),
+                caller: helpers.programs.clone(),
             }));
         }
         let files = access.files.as_ref().map_err(Clone::clone)?;

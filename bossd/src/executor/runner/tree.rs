@@ -37,8 +37,8 @@ use crate::proc_stat::ProcStat;
 pub use spared::{Spared, SparedGuard, Starting};
 pub use watched::Watched;
 
-/// Makes this process the parent of all processes that are orphaned below it. Called once, at the
-/// executor's start.
+/// Makes this process the parent of all processes that are orphaned below it. Called once, at its
+/// start.
 pub fn become_subreaper() -> io::Result<()> {
     Ok(prctl::set_child_subreaper(true)?)
 }

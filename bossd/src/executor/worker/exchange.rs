@@ -10,9 +10,10 @@ pub(super) struct Exchange {
     pub(super) input: Vec<u8>,
     /// Empty until the program has closed its standard output.
     pub(super) output: RefCell<Vec<u8>>,
-    /// `None` if the program was killed or could not be started, or if a process that it has started still
-    /// has its output open.
+    /// `None` if the program was killed or could not be started.
     pub(super) status: Cell<Option<i32>>,
+    /// The program has ended, but a process that it has started still has its output open.
+    pub(super) is_left_open: Cell<bool>,
 }
 
 impl Exchange {

@@ -17,7 +17,7 @@ pub(super) mod orphans;
 mod program;
 pub mod run;
 mod score;
-mod store_program;
+pub(crate) mod store_program;
 mod tasks;
 
 use std::time::Duration;

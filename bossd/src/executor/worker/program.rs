@@ -268,10 +268,11 @@ async fn attend(
             tokio::select! {
                 biased;
                 () = all_read => {}
-                () = pause(DRAIN) => {}
+                () = pause(if exchange.is_some() { END_OF_ANSWER } else { DRAIN }) => {}
             }
             if let (Some(exchange), Ok(status)) = (exchange, &status) {
-                exchange.status.set(status.code().filter(|_| is_read.get()));
+                exchange.status.set(status.code());
+                exchange.is_left_open.set(!is_read.get());
             }
             return judge(status, said, most_output);
         }
@@ -369,6 +370,9 @@ pub(super) const OF_TASKS: &str = "BOSS_TASK";
 const UNTIL_KILL: Span = Span::from_secs(2);
 /// The output is already in the pipe when a program ends.
 const DRAIN: Span = Span::from_millis(5);
+/// An answer is complete only when its pipes are closed. A filter of the program may end after it, and a
+/// program that another thread is starting has copies of them for a moment.
+const END_OF_ANSWER: Span = Span::from_millis(500);
 
 #[cfg(test)]
 mod tests;

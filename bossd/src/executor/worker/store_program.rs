@@ -11,13 +11,17 @@ use tokio::task::spawn_local;
 
 use super::exchange::Exchange;
 use super::messages::{FromWorker, ToWorker};
-use super::pause;
+use super::orphans::end_orphans;
 use super::program::{self, Interruption, WorkerProgram};
 use super::run::{News, Work};
+use super::{MARK, pause};
 use crate::account::Account;
 use crate::config::{self, Config};
+use crate::executor::environs::Environs;
 use crate::executor::runner::tree::Spared;
-use crate::ipc::store::{ProgramCall, ProgramOutput, ProgramVerb, complaint};
+use crate::executor::runner::tree::orphans::orphans;
+use crate::ipc::store::{ProgramCall, ProgramOutput, ProgramVerb};
+use crate::program_store::Caller;
 
 /// The beginning of such an address.
 pub(super) const PROGRAM: &str = "run:";
@@ -31,14 +35,20 @@ const LONGEST_TAG: usize = 4096;
 /// Returns the work that calls the program.
 #[allow(clippy::unnecessary_wraps, reason = "as for the other kinds of work")]
 pub(super) fn work(news: &News, spared: &Spared) -> Option<Box<dyn Work>> {
-    let (news, spared) = (news.clone(), spared.clone());
-    Some(Box::new(StoreProgram { news, spared, present: None, running: Rc::default() }))
+    let program = StoreProgram { spared: spared.clone(), ..StoreProgram::default() };
+    Some(Box::new(StoreWork { news: news.clone(), program }))
 }
 
-struct StoreProgram {
+struct StoreWork {
     news: News,
+    program: StoreProgram,
+}
+
+/// Runs the program, in the worker or in `bossd --check-store`. Clones share the calls in progress.
+#[derive(Clone, Default)]
+pub(crate) struct StoreProgram {
     spared: Spared,
-    present: Option<Configured>,
+    present: Option<Rc<Configured>>,
     running: Rc<RefCell<BTreeSet<usize>>>,
 }
 
@@ -47,6 +57,20 @@ struct Configured {
     address: String,
     user: Option<Account>,
     environment: Vec<(String, String)>,
+}
+
+impl Configured {
+    fn new(config: &Config, address: &str) -> Rc<Self> {
+        let environment = [
+            ("BOSS_CLUSTER", config.cluster.name.clone()),
+            ("BOSS_NODE", config.node.name.to_string()),
+        ];
+        Rc::new(Self {
+            address: address.to_owned(),
+            user: config.store.as_ref().and_then(|store| store.user.clone()),
+            environment: environment.map(|(name, value)| (name.to_owned(), value)).to_vec(),
+        })
+    }
 }
 
 /// The number of a call, which no other one has while it runs.
@@ -61,43 +85,41 @@ impl Drop for CallNumber {
     }
 }
 
-impl Work for StoreProgram {
+impl Work for StoreWork {
     fn set_config(&mut self, config: &Rc<Config>) {
-        let environment = [
-            ("BOSS_CLUSTER", config.cluster.name.clone()),
-            ("BOSS_NODE", config.node.name.to_string()),
-        ];
-        self.present = config::store_of(config).map(|address| Configured {
-            address: address.to_owned(),
-            user: config.store.as_ref().and_then(|store| store.user.clone()),
-            environment: environment.map(|(name, value)| (name.to_owned(), value)).to_vec(),
-        });
+        let address = config::store_of(config);
+        self.program.present = address.map(|address| Configured::new(config, address));
     }
 
     fn handle(&mut self, message: &ToWorker) {
         let ToWorker::Store { ask, call } = message else { return };
-        let (ask, news, spared) = (*ask, self.news.clone(), self.spared.clone());
-        let prepared = self.slot().and_then(|slot| Ok((self.program(call, slot.number)?, slot)));
-        let (program, slot) = match prepared {
-            Ok(prepared) => prepared,
-            Err(why) => {
-                let _ = news.send(FromWorker::StoreAnswered { ask, answer: Err(why) });
-                return;
-            }
-        };
-        let input = match &call.verb {
-            ProgramVerb::Read => Vec::new(),
-            ProgramVerb::Swap { text, .. } => text.clone(),
-        };
+        let (ask, call) = (*ask, call.clone());
+        let (news, program) = (self.news.clone(), self.program.clone());
         spawn_local(async move {
-            let answer = run(&program, &spared, input).await;
-            drop(slot);
+            let answer = program.call(call).await;
             let _ = news.send(FromWorker::StoreAnswered { ask, answer });
         });
     }
 }
 
+impl Caller for StoreProgram {
+    async fn call(&self, call: ProgramCall) -> Result<ProgramOutput, String> {
+        let slot = self.slot()?;
+        let program = self.program(&call, slot.number)?;
+        let input = match call.verb {
+            ProgramVerb::Read => Vec::new(),
+            ProgramVerb::Swap { text, .. } => text,
+        };
+        run(&program, &self.spared, input).await
+    }
+}
+
 impl StoreProgram {
+    /// Returns the program of an address that the operator wants to have checked.
+    pub(crate) fn at(address: &str, config: &Config) -> Self {
+        Self { present: Some(Configured::new(config, address)), ..Self::default() }
+    }
+
     fn slot(&self) -> Result<CallNumber, String> {
         let mut running = self.running.borrow_mut();
         let number = (0..MOST).find(|number| !running.contains(number));
@@ -123,6 +145,13 @@ impl StoreProgram {
             most_output: MOST_BYTES + LONGEST_TAG,
         })
     }
+}
+
+/// Kills the processes of calls that were dropped. Other children of this process stay: a shell may have
+/// started them before it ran bossd.
+pub(crate) async fn end_all_runs() {
+    let mut environs = Environs::of(MARK, &std::process::id().to_string());
+    end_orphans(&mut environs, async || orphans(&Spared::default())).await;
 }
 
 /// The program and its arguments, as in the address, and then the verb. A record that is to be created
@@ -153,12 +182,15 @@ async fn run(
     let run = program::run_exchange(program, spared, cut, &exchange).await;
     let (status, output) = (exchange.status.get(), exchange.output.take());
     match run.outcome {
-        Ok(()) if status == Some(0) => Ok(Some(output)),
-        Ok(()) => Err("has left a process with its output".to_owned()),
+        _ if exchange.is_left_open.get() => {
+            Err("has left a process with its output: redirect that to /dev/null".to_owned())
+        }
+        Ok(()) => Ok(Some(output)),
         // A shell ends with status 1 for many reasons, but not without a word.
         Err(_) if status == Some(1) && output.is_empty() && run.said.is_empty() => Ok(None),
         Err(why) if run.said.is_empty() => Err(why),
-        Err(why) => Err(format!("{why}: {}", complaint(run.said.iter().map(String::as_str)))),
+        // Programs such as psql follow an error with its place or a hint.
+        Err(why) => Err(format!("{why}: {}", run.said.join(" "))),
     }
 }
 
@@ -203,7 +235,11 @@ mod tests {
         let output = answer(0, "echo 7; cat").await;
         assert_eq!(output, Ok(Some(b"7\nthe text".to_vec())));
         assert_eq!(answer(1, "exit 1").await, Ok(None));
-        for (number, (script, why)) in (2..).zip([
+        // A filter ends a moment after its program, as with `2> >(logger)`.
+        let filter = "{ while [ -e /proc/$$ ]; do :; done; sleep 0.02; echo text; } & echo 7";
+        assert_eq!(answer(2, filter).await, Ok(Some(b"7\ntext\n".to_vec())));
+        for (number, (script, why)) in (3..).zip([
+            ("printf 'wait\\nno table\\nLINE 1\\n  ^\\n' >&2; exit 3", "3: no table LINE 1 ^"),
             ("echo 7; exit 1", "exit status: 1"),
             ("echo no connection >&2; exit 1", "exit status: 1: no connection"),
             ("exit 2", "exit status: 2"),
@@ -217,12 +253,10 @@ mod tests {
 
     #[test]
     fn a_program_that_this_server_has_not_configured_does_not_run() {
-        let (news, _) = tokio::sync::mpsc::unbounded_channel();
-        let mut store =
-            StoreProgram { news, spared: Spared::default(), present: None, running: Rc::default() };
+        let mut store = StoreProgram::default();
         let configured = |address: &str| {
             let (address, environment) = (address.to_owned(), Vec::new());
-            Some(Configured { address, user: None, environment })
+            Some(Rc::new(Configured { address, user: None, environment }))
         };
         for (address, runs) in [("run:/usr/bin/other web", false), ("run:/usr/bin/store web", true)]
         {
