@@ -111,13 +111,12 @@ impl CheckedStore {
             return self.try_out_program(runtime, suffix);
         }
         let addresses = addresses(self.place.host())?;
-        let store = |place| {
-            let client = Client::new(place, self.credentials.clone(), &self.ca_pem)?;
-            client.set_addresses(addresses.clone());
-            Ok::<_, String>(client)
-        };
-        let both = self.check_both(store(self.place.clone())?, store(self.place.beside(&suffix))?);
-        LocalSet::new().block_on(&runtime, both)
+        let tries = addresses.len().min(MOST_HOSTS);
+        let store = |place| Client::new(place, self.credentials.clone(), &self.ca_pem);
+        let record = store(self.place.clone())?;
+        record.set_addresses(addresses);
+        let beside = store(self.place.beside(&suffix))?.with_addresses_of(&record);
+        LocalSet::new().block_on(&runtime, self.check_both(record, beside, tries))
     }
 
     /// Runs the program as the worker does, and leaves none of its processes.
@@ -134,7 +133,7 @@ impl CheckedStore {
                     Ok(()) => "the check was interrupted".to_owned(),
                     Err(error) => error.to_string(),
                 }),
-                findings = self.check_both(store(None), store(Some(suffix))) => findings,
+                findings = self.check_both(store(None), store(Some(suffix)), 1) => findings,
             }
         });
         // A thread may still be starting the program.
@@ -146,13 +145,19 @@ impl CheckedStore {
     }
 
     /// Checks that the place of the record is free or has the cluster's record, and then the object
-    /// beside it.
+    /// beside it. Each of the `tries` of the first read goes to another host of the store.
     async fn check_both<S: Store + 'static>(
         &self,
         record: S,
         beside: S,
+        tries: usize,
     ) -> Result<Findings, String> {
-        let found = record.read().await;
+        let mut found = record.read().await;
+        for _ in 1..tries {
+            if found.is_err() {
+                found = record.read().await;
+            }
+        }
         let found = found.map_err(|why| Unfit::Unreachable(why.to_string()).to_string())?;
         if let Some(why) = found.as_ref().and_then(|object| other_data(&object.bytes)) {
             return Err(why.to_owned());
@@ -213,6 +218,8 @@ impl CheckedStore {
     }
 }
 
+/// A request to a host that does not answer takes five seconds.
+const MOST_HOSTS: usize = 3;
 /// A start that takes longer waits for a disk.
 const LAST_START: Duration = Duration::from_secs(1);
 

@@ -19,6 +19,10 @@ impl Addresses {
         }
     }
 
+    pub(crate) fn are_several(&self) -> bool {
+        self.all.len() > 1
+    }
+
     pub(crate) fn in_order(&self) -> Vec<SocketAddr> {
         let mut all = self.all.clone();
         all.sort_by_key(|address| self.in_doubt.iter().position(|it| it == address));

@@ -15,6 +15,7 @@ use crate::message::{Request, Response};
 use crate::place::Place;
 use crate::pool::{KEEP, Pool, lock};
 use crate::protocol::Protocol;
+use crate::tls::Tls;
 use crate::{Failure, MOST_BYTES, Object, Store, Swap};
 
 /// After this time without an answer, the same request is sent on a second connection. Its
@@ -48,9 +49,19 @@ impl Client {
         credentials: Option<Credentials>,
         ca_pem: &[u8],
     ) -> Result<Self, String> {
-        let pool = Pool::new(&place, ca_pem)?;
-        let protocol = Protocol::new(place, credentials)?;
+        let Credentials { secret, certificate } = credentials.unwrap_or_default();
+        // A store without TLS needs no certificate, but the next one may.
+        let tls = place.has_tls().then(|| Tls::new(place.name(), ca_pem, certificate));
+        let pool = Pool::new(&place, tls.transpose()?);
+        let protocol = Protocol::new(place, secret)?;
         Ok(Self { protocol, pool, token: Mutex::new(None) })
+    }
+
+    /// Shares the IP addresses, and which of them have failed, with a client of the same host.
+    #[must_use]
+    pub fn with_addresses_of(mut self, other: &Self) -> Self {
+        self.pool.share_addresses_of(&other.pool);
+        self
     }
 
     /// Sets the IP addresses of the host in the place. An empty list changes nothing.
@@ -59,24 +70,25 @@ impl Client {
     }
 
     /// Sends a request, and once more if the first answer is late or its connection lost.
-    /// `is_enough` tells that a result needs no other.
+    /// `is_good` tells that a response shows no fault of its host, `is_enough` that a result needs no other.
     async fn ask<T>(
         &self,
         request: &Request,
         judge: impl Fn(&Response) -> Result<T, Failure>,
+        is_good: impl Fn(&Response) -> bool,
         is_enough: impl Fn(&Result<T, Failure>) -> bool,
     ) -> Outcome<T> {
         let judge =
             |response: Result<Response, Failure>| -> Result<T, Failure> { judge(&response?) };
         let request = request.encode();
-        let mut first = pin!(self.attempt(&request, self.pool.kept()));
+        let mut first = pin!(self.attempt(&request, self.pool.kept(), &is_good));
         let early = timeout(PATIENCE, &mut first).await;
         let lost = match early {
             Ok(Err(failure @ Failure::Unknown(_))) => Some(failure),
             Ok(response) => return Outcome { result: judge(response), other: None },
             Err(_) => None,
         };
-        let mut second = pin!(self.attempt(&request, None));
+        let mut second = pin!(self.attempt(&request, None, &is_good));
         if let Some(failure) = lost {
             return Outcome { result: judge(second.await), other: Some(Err(failure)) };
         }
@@ -92,13 +104,27 @@ impl Client {
         Outcome { result, other: Some(other) }
     }
 
+    /// Asks for something that changes nothing.
+    async fn fetch<T>(
+        &self,
+        request: &Request,
+        judge: impl Fn(&Response) -> Result<T, Failure>,
+    ) -> Result<T, Failure> {
+        self.ask(request, &judge, |it| judge(it).is_ok(), is_known).await.for_read()
+    }
+
     /// Sends a request once, on the connection `kept` or on a new one.
-    async fn attempt(&self, request: &[u8], kept: Option<Connection>) -> Result<Response, Failure> {
+    async fn attempt(
+        &self,
+        request: &[u8],
+        kept: Option<Connection>,
+        is_good: impl Fn(&Response) -> bool,
+    ) -> Result<Response, Failure> {
         let connection = match kept {
             Some(connection) => connection,
             None => self.pool.connect().await?,
         };
-        self.pool.exchange(connection, request).await
+        self.pool.exchange(connection, request, is_good).await
     }
 
     /// Returns the token for the next request, if the store wants one.
@@ -110,7 +136,7 @@ impl Client {
         {
             return Ok(Some(token));
         }
-        let token = self.ask(&login, Etcd::token, is_known).await.for_read()?;
+        let token = self.fetch(&login, Etcd::token).await?;
         *lock(&self.token) = Some((Instant::now(), token.clone()));
         Ok(Some(token))
     }
@@ -137,7 +163,7 @@ impl Store for Client {
     async fn read(&self) -> Result<Option<Object>, Failure> {
         self.in_time(async {
             let request = self.protocol.read(self.token().await?.as_deref());
-            self.ask(&request, |it| self.protocol.object(it), is_known).await.for_read()
+            self.fetch(&request, |it| self.protocol.object(it)).await
         })
         .await
     }
@@ -149,12 +175,16 @@ impl Store for Client {
         self.in_time(async {
             let request = self.protocol.swap(expected, bytes, self.token().await?.as_deref());
             let judge = |it: &Response| self.protocol.swapped(it, expected.is_none());
+            // Stores say 409 and 429 to writers that meet. The next read shows if it is more than that.
+            let is_good = |it: &Response| matches!(it.status, 409 | 429) || judge(it).is_ok();
             if expected.is_none() {
                 // Only once: a second copy that lands after the record was deleted would bring it
                 // back, without the promises that it has made since (N1).
-                return judge(&self.attempt(&request.encode(), self.pool.kept()).await?);
+                return judge(&self.attempt(&request.encode(), self.pool.kept(), is_good).await?);
             }
-            self.ask(&request, judge, |it| matches!(it, Ok(Swap::Done(_)))).await.for_swap()
+            self.ask(&request, judge, is_good, |it| matches!(it, Ok(Swap::Done(_))))
+                .await
+                .for_swap()
         })
         .await
     }

@@ -7,26 +7,18 @@ use std::pin::Pin;
 use std::task::{Context, Waker};
 
 use httparse::Status;
-use rustls_pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf};
 use tokio::net::TcpStream;
-use tokio_rustls::TlsConnector;
 
 use crate::MOST_BYTES;
 use crate::message::Response;
+use crate::tls::Tls;
 
 /// The longest head of a response, and the longest line before a chunk.
 const MOST_HEAD: usize = 8 * 1024;
 const MOST_HEADERS: usize = 64;
 /// The longest body: a record in base64 with some text around it.
 const MOST_BODY: usize = 2 * MOST_BYTES;
-
-/// How to encrypt, and the name that the certificate must have.
-#[derive(Clone)]
-pub(crate) struct Tls {
-    pub(crate) connector: TlsConnector,
-    pub(crate) name: ServerName<'static>,
-}
 
 pub(crate) struct Connection {
     pub(crate) address: SocketAddr,

@@ -1,17 +1,22 @@
-//! The file with the credentials: lines `name = value`. No error and no `Debug` shows a value.
+//! The file with the credentials: lines `name = value`, and a client certificate with its key in PEM form.
+//! No error and no `Debug` shows a value.
 
 use std::collections::BTreeMap;
 
 use data_encoding::BASE64;
 
 use crate::place::Kind;
+use crate::tls::ClientCertificate;
 
 #[cfg(test)]
 mod tests;
 
 /// The proof of this client's identity for a store. It cannot be printed.
-#[derive(Clone)]
-pub struct Credentials(pub(crate) Secret);
+#[derive(Clone, Default)]
+pub struct Credentials {
+    pub(crate) secret: Option<Secret>,
+    pub(crate) certificate: Option<ClientCertificate>,
+}
 
 #[derive(Clone)]
 pub(crate) enum Secret {
@@ -36,19 +41,27 @@ pub(crate) struct Keys {
 
 impl Credentials {
     pub fn parse(text: &str, kind: Kind) -> Result<Self, String> {
-        let secret = match kind {
-            Kind::S3 => s3(Values::parse(
-                text,
-                &["aws_access_key_id", "aws_secret_access_key", "aws_session_token", "region"],
-            )?),
-            Kind::Azure => azure(Values::parse(text, &["account-key", "sas"])?),
-            Kind::Google => google(Values::parse(text, &["access-key", "secret"])?),
-            Kind::Etcd => etcd(Values::parse(text, &["user", "password"])?),
-            Kind::Program => Err("a program (run:) reads its own credentials: \
-                                  remove [store] credentials"
-                .to_owned()),
+        let (names, secret): (&[&str], fn(Values) -> _) = match kind {
+            Kind::S3 => {
+                (&["aws_access_key_id", "aws_secret_access_key", "aws_session_token", "region"], s3)
+            }
+            Kind::Azure => (&["account-key", "sas"], azure),
+            Kind::Google => (&["access-key", "secret"], google),
+            Kind::Etcd => (&["user", "password"], etcd),
+            Kind::Program => {
+                return Err(
+                    "a program (run:) reads its own credentials: remove [store] credentials"
+                        .to_owned(),
+                );
+            }
         };
-        secret.map(Self)
+        let (values, pem) = Values::parse(text, names)?;
+        let certificate = (!pem.is_empty()).then(|| ClientCertificate::parse(pem.as_bytes()));
+        let certificate = certificate.transpose()?;
+        // Azure and Google never accept a certificate alone.
+        let is_enough = certificate.is_some() && matches!(kind, Kind::Etcd | Kind::S3);
+        let secret = (!is_enough || !values.0.is_empty()).then(|| secret(values)).transpose()?;
+        Ok(Self { secret, certificate })
     }
 }
 
@@ -76,7 +89,9 @@ fn azure(mut values: Values) -> Result<Secret, String> {
             "account-key is not in base64: copy it from the access keys of the account".to_owned()
         }),
         (None, Some(query)) => {
-            Ok(Secret::AccessSignature(query.trim_start_matches('?').to_owned()))
+            // Azure also offers it as the end of a URL.
+            let query = query.split_once('?').map_or(&*query, |(_, query)| query);
+            Ok(Secret::AccessSignature(query.to_owned()))
         }
         _ => Err("needs either account-key or sas".to_owned()),
     }
@@ -85,12 +100,18 @@ fn azure(mut values: Values) -> Result<Secret, String> {
 struct Values(BTreeMap<&'static str, String>);
 
 impl Values {
-    fn parse(text: &str, names: &'static [&'static str]) -> Result<Self, String> {
-        let mut values = BTreeMap::new();
+    /// Also returns the blocks in PEM form.
+    fn parse(text: &str, names: &'static [&'static str]) -> Result<(Self, String), String> {
+        let (mut values, mut pem, mut block) = (BTreeMap::new(), String::new(), None);
         // Some editors begin a file with a byte order mark.
         let text = text.strip_prefix('\u{feff}').unwrap_or(text);
         for (number, line) in (1..).zip(text.lines()) {
             let line = line.trim();
+            if block.is_some() || line.starts_with("-----BEGIN ") {
+                pem.extend([line, "\n"]);
+                block = block.or(Some(number)).filter(|_| !line.starts_with("-----END "));
+                continue;
+            }
             if line.is_empty() || line.starts_with(['#', ';']) || line == "[default]" {
                 continue;
             }
@@ -100,7 +121,10 @@ impl Values {
                 return Err(format!("line {number}: {name} is there for the second time"));
             }
         }
-        Ok(Self(values))
+        if let Some(number) = block {
+            return Err(format!("line {number}: this block has no line -----END: copy it again"));
+        }
+        Ok((Self(values), pem))
     }
 
     fn take(&mut self, name: &str) -> Option<String> {
@@ -121,9 +145,10 @@ fn entry<'a>(
     }
     let Some((name, value)) = line.split_once('=').map(|(name, value)| (name.trim(), value.trim()))
     else {
-        return Err("this is not `name = value`".to_owned());
+        return Err("this is not `name = value`, nor a part of a block -----BEGIN".to_owned());
     };
-    let Some(known) = names.iter().find(|known| **known == name) else {
+    // The variables of the AWS tools have the same names in capitals.
+    let Some(known) = names.iter().find(|known| known.eq_ignore_ascii_case(name)) else {
         let nearest = names.iter().min_by_key(|known| distance(known, name)).unwrap_or(&"");
         // Anything else may be a key that stands alone and ends with `=`. It must not get into a
         // log.

@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use crate::credentials::Secret;
 use crate::message::{Request, Response};
 use crate::place::Place;
+use crate::tls::RELOAD;
 use crate::{Failure, MOST_BYTES, Object, Swap};
 
 #[cfg(test)]
@@ -148,6 +149,13 @@ fn parse<T: DeserializeOwned>(response: &Response) -> Result<T, Failure> {
         return serde_json::from_slice(&response.body)
             .map_err(|_| Failure::Unknown("the answer of etcd cannot be read".to_owned()));
     }
+    if String::from_utf8_lossy(&response.body).starts_with("CommonName of client") {
+        return Err(Failure::Refused(
+            "an etcd with users refuses a client certificate that has a common name (CN) at this \
+             interface: use one without it, beside `user` and `password`"
+                .to_owned(),
+        ));
+    }
     let message = serde_json::from_slice(&response.body)
         .map_or_else(|_| String::new(), |Trouble { message }| message);
     if message.contains("invalid auth token") {
@@ -175,11 +183,10 @@ fn parse<T: DeserializeOwned>(response: &Response) -> Result<T, Failure> {
         ));
     }
     if message.contains("authentication failed") {
-        return Err(Failure::Refused(
+        return Err(Failure::Refused(format!(
             "etcd refuses the credentials: the user or the password in the file of [store] \
-             credentials is wrong"
-                .to_owned(),
-        ));
+             credentials is wrong. {RELOAD}"
+        )));
     }
     if message.contains("user name is empty") {
         return Err(Failure::Refused(

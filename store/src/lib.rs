@@ -25,12 +25,14 @@ mod pool;
 mod protocol;
 mod s3;
 mod sigv4;
+mod tls;
 
 use std::future::Future;
 
 pub use client::Client;
 pub use credentials::Credentials;
 pub use place::{Kind, Place};
+pub use tls::check_authorities;
 
 /// The longest object that is read or written: a cluster state of 64 KiB, its signature, and the text
 /// around them.

@@ -1,5 +1,6 @@
 //! Requests and responses, and what the stores' statuses mean.
 
+use crate::tls::RELOAD;
 use crate::{Failure, MOST_BYTES, Object, Swap};
 
 /// The longest error code that is shown.
@@ -95,16 +96,20 @@ impl Response {
             ),
             (_, "ExpiredToken" | "InvalidToken") => format!(
                 "the store refuses the session token of the credentials ({said}): replace them, \
-                 best with a key that does not expire"
+                 best with a key that does not expire. {RELOAD}"
+            ),
+            (300..=399, "") => format!(
+                "the answer is a redirect ({said}), which is not followed: use the address that it \
+                 leads to, which may begin with https://"
             ),
             (300..=399, _) => format!(
                 "the store answers with a redirect ({said}), which is not followed: use the \
                  address of the bucket's own region"
             ),
             (401 | 403, _) => format!(
-                "the store refuses the credentials ({said}): may this key read and write the \
-                 object, and is the clock right? S3 and Google also say this if the object does \
-                 not exist and the key may not list the bucket"
+                "the store refuses the credentials ({said}): have they expired, may they read and \
+                 write the object, and is the clock right? S3 and Google also say this if the object \
+                 does not exist and the key may not list the bucket. {RELOAD}"
             ),
             (404, "") => "the answer is 404 without an error code, as from a proxy that does not \
                           find the store: check the address, and what is between"
@@ -118,6 +123,13 @@ impl Response {
                 "the store has no conditional writes ({said}): use etcd, S3, Azure or a witness on \
                  any machine"
             ),
+            (400, "") => {
+                return Failure::Unknown(
+                    "the store answered 400: a proxy says this if it expects https:// or a client \
+                     certificate"
+                        .to_owned(),
+                );
+            }
             _ => return Failure::Unknown(format!("the store answered {said}")),
         })
     }

@@ -133,8 +133,13 @@ impl Place {
             Kind::Etcd | Kind::Program => 1,
         };
         let parts: Vec<&str> = self.path.split('/').skip(1).collect();
-        if parts.len() < least || parts.iter().any(|part| part.is_empty()) {
+        if parts.iter().filter(|part| !part.is_empty()).count() < least {
             return Err(format!("the bucket or the key is missing: {FORMS}"));
+        }
+        if parts.contains(&"") {
+            return Err(
+                "the path has two slashes in a row, or one at its end: remove it".to_owned()
+            );
         }
         if parts.iter().any(|part| matches!(*part, "." | "..") || !part.chars().all(is_plain)) {
             return Err("a bucket and a key have only the letters a to z and A to Z, digits, \

@@ -1,23 +1,20 @@
-//! The connections to a store: where they lead, how they are encrypted, and those that are kept.
+//! The connections to a store: where they lead, and those that are kept.
 
-use std::io;
+use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use rustls::{AlertDescription, CertificateError, ClientConfig, RootCertStore};
-use rustls_pki_types::pem::PemObject;
-use rustls_pki_types::{CertificateDer, ServerName};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
-use tokio_rustls::TlsConnector;
 
 use crate::Failure;
 use crate::addresses::Addresses;
-use crate::connection::{Connection, Tls};
+use crate::connection::Connection;
 use crate::message::Response;
 use crate::place::Place;
+use crate::tls::Tls;
 
 /// How long a connection is kept after its use.
 pub(crate) const KEEP: Duration = Duration::from_secs(60);
@@ -29,7 +26,7 @@ const SLOW: Duration = Duration::from_millis(250);
 pub(crate) struct Pool {
     host: String,
     tls: Option<Tls>,
-    addresses: Mutex<Addresses>,
+    addresses: Arc<Mutex<Addresses>>,
     kept: Arc<Mutex<Vec<Kept>>>,
     /// The store has answered, so the scheme of its address is right.
     has_answered: AtomicBool,
@@ -41,17 +38,21 @@ struct Kept {
 }
 
 impl Pool {
-    pub(crate) fn new(place: &Place, ca_pem: &[u8]) -> Result<Self, String> {
+    pub(crate) fn new(place: &Place, tls: Option<Tls>) -> Self {
         let mut addresses = Addresses::default();
         // A name has its addresses from the caller.
         addresses.set(place.host().parse().into_iter().collect());
-        Ok(Self {
+        Self {
             host: place.host().to_owned(),
-            tls: if place.has_tls() { Some(tls(place.name(), ca_pem)?) } else { None },
-            addresses: Mutex::new(addresses),
+            tls,
+            addresses: Arc::new(Mutex::new(addresses)),
             kept: Arc::default(),
             has_answered: AtomicBool::new(false),
-        })
+        }
+    }
+
+    pub(crate) fn share_addresses_of(&mut self, other: &Self) {
+        self.addresses = Arc::clone(&other.addresses);
     }
 
     pub(crate) fn set_addresses(&self, addresses: Vec<SocketAddr>) {
@@ -68,19 +69,22 @@ impl Pool {
         }
     }
 
-    /// Sends a request and takes the connection back. If the host reports an error of its own, the next
-    /// request goes to another address.
+    /// Sends a request and takes the connection back. If the answer is no `is_good` one, the next request
+    /// goes to another address.
     pub(crate) async fn exchange(
         &self,
         mut connection: Connection,
         request: &[u8],
+        is_good: impl FnOnce(&Response) -> bool,
     ) -> Result<Response, Failure> {
         let address = connection.address;
         lock(&self.addresses).doubt(address);
         let response = connection.exchange(request).await;
         let response = response.map_err(|error| self.no_answer(&error))?;
         self.has_answered.store(true, Ordering::Relaxed);
-        if response.status >= 500 {
+        // After a 5xx, a new connection may reach another host behind the same address.
+        let has_choice = response.status >= 500 || lock(&self.addresses).are_several();
+        if has_choice && !is_good(&response) {
             lock(&self.kept).retain(|it| it.connection.address != address);
         } else {
             lock(&self.addresses).trust(address);
@@ -133,6 +137,9 @@ impl Pool {
     /// Returns the failure for a request without a valid answer. A server that expects TLS sends an
     /// alert, a text without a length, or nothing.
     fn no_answer(&self, error: &io::Error) -> Failure {
+        if let Some(why) = self.refusal(error) {
+            return Failure::Unknown(why);
+        }
         let may_need_tls = self.tls.is_none() && !self.has_answered.load(Ordering::Relaxed);
         let hint = if may_need_tls {
             "; if it expects encryption, the address needs https://"
@@ -142,37 +149,27 @@ impl Pool {
         Failure::Unknown(format!("no answer from the store: {error}{hint}"))
     }
 
+    fn refusal(&self, error: &io::Error) -> Option<String> {
+        self.tls.as_ref()?.refusal(&self.host, error)
+    }
+
     fn why_not(&self, address: SocketAddr, error: &io::Error) -> Failure {
+        if let Some(why) = self.refusal(error) {
+            return Failure::Refused(why);
+        }
         let host = &self.host;
         let inner = error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>());
+        let is_closed =
+            matches!(error.kind(), ErrorKind::ConnectionReset | ErrorKind::UnexpectedEof);
         match inner {
-            Some(rustls::Error::InvalidCertificate(
-                CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. },
-            )) => Failure::Refused(format!(
-                "the certificate of {host} is for another name ({error}): use a name in the address \
-                 that the certificate has"
-            )),
-            Some(rustls::Error::InvalidCertificate(CertificateError::Other(why)))
-                if why.to_string().contains("CaUsedAsEndEntity") =>
-            {
-                Failure::Refused(format!(
-                    "{host} shows the certificate of an authority as its own: give it one with \
-                     basicConstraints CA:FALSE"
-                ))
-            }
-            Some(rustls::Error::InvalidCertificate(_)) => Failure::Refused(format!(
-                "the certificate of {host} cannot be verified ({error}): name the certificate of \
-                 its authority in [store] ca (or --ca of a check), and see that the clock of this \
-                 server is right"
-            )),
-            Some(rustls::Error::AlertReceived(AlertDescription::ProtocolVersion)) => {
-                Failure::Refused(format!(
-                    "{host} supports neither TLS 1.2 nor 1.3: enable one there"
-                ))
-            }
             Some(rustls::Error::InvalidMessage(_)) => Failure::Unknown(format!(
                 "{host} does not answer with TLS: if it has no encryption, the address needs http://"
             )),
+            _ if is_closed && self.tls.is_some() && !self.has_answered.load(Ordering::Relaxed) => {
+                Failure::Unknown(format!(
+                    "{host} has closed the connection: if it has no encryption, the address needs http://"
+                ))
+            }
             _ if *host == address.to_string() => {
                 Failure::Unknown(format!("cannot connect to {host}: {error}"))
             }
@@ -183,28 +180,4 @@ impl Pool {
 
 pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-fn tls(name: &str, ca_pem: &[u8]) -> Result<Tls, String> {
-    let mut roots = RootCertStore::empty();
-    // Some editors begin a file with a byte-order mark.
-    let ca_pem = ca_pem.strip_prefix(b"\xef\xbb\xbf").unwrap_or(ca_pem);
-    // Bundles of the system have certificates that this library does not know. They are left out.
-    roots.add_parsable_certificates(CertificateDer::pem_slice_iter(ca_pem).flatten());
-    if roots.is_empty() {
-        return Err("there is no certificate of an authority for https://: \
-                    the file in [store] ca needs one in PEM format. Without that key, install \
-                    ca-certificates"
-            .to_owned());
-    }
-    let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let mut config = ClientConfig::builder_with_provider(provider)
-        .with_protocol_versions(&[&rustls::version::TLS13, &rustls::version::TLS12])
-        .map_err(|error| error.to_string())?
-        .with_root_certificates(roots)
-        .with_no_client_auth();
-    config.alpn_protocols = vec![b"http/1.1".to_vec()];
-    let name = ServerName::try_from(name.to_owned())
-        .map_err(|_| format!("{name} cannot be the name in a certificate"))?;
-    Ok(Tls { connector: TlsConnector::from(Arc::new(config)), name })
 }

@@ -1,7 +1,7 @@
 //! The protocols of the stores under one name. They only make requests and read responses.
 
 use crate::azure::Azure;
-use crate::credentials::{Credentials, Secret};
+use crate::credentials::Secret;
 use crate::etcd::Etcd;
 use crate::gcs::Google;
 use crate::message::{Request, Response};
@@ -17,8 +17,7 @@ pub(crate) enum Protocol {
 }
 
 impl Protocol {
-    pub(crate) fn new(place: Place, credentials: Option<Credentials>) -> Result<Self, String> {
-        let secret = credentials.map(|Credentials(secret)| secret);
+    pub(crate) fn new(place: Place, secret: Option<Secret>) -> Result<Self, String> {
         let protocol = match (place.kind(), secret) {
             (Kind::S3, None) => Some(Self::S3(S3::new(place, None))),
             (Kind::S3, Some(Secret::Keys(keys))) => Some(Self::S3(S3::new(place, Some(keys)))),

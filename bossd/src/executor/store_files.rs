@@ -25,13 +25,14 @@ pub(super) fn for_elector(config: &Config) -> Result<StoreFiles, String> {
     read_for(config.store.as_ref(), config::store_of(config))
 }
 
-/// The same, but credentials that no kind of store can use are an error: those in use may be what keeps
-/// a boss acting. Those of another kind are needed to move the record.
+/// The same, but files that no store can use are an error: those in use may be what keeps a boss acting.
+/// Credentials of another kind are needed to move the record.
 pub(super) fn for_reload(
     config: &Config,
     in_use: Option<&StoreFiles>,
 ) -> Result<StoreFiles, String> {
     let files = for_elector(config)?;
+    check_authorities(config)?;
     let fit = |text: &String| {
         let kinds = [Kind::S3, Kind::Azure, Kind::Google, Kind::Etcd];
         kinds.into_iter().any(|kind| Credentials::parse(text, kind).is_ok())
@@ -68,20 +69,34 @@ pub fn check(config: &Config) -> Result<(), String> {
     }
 }
 
-/// The part of [`check`] that is cheap enough to repeat every few seconds: the credentials and the
-/// program. It is for the store that the cluster has now, which a command may have changed.
+/// The part of [`check`] that is cheap enough to repeat every few seconds: the credentials, the
+/// own authorities and the program. It is for the store that the cluster has now, which a command may have changed.
 pub fn check_again(config: &Config) -> Result<(), String> {
     let Some(section) = config.store.as_ref().filter(|_| config.may_be_boss()) else {
         return Ok(());
     };
-    let present = settings_copy::present(config);
-    let store = present.as_ref().unwrap_or(&config.cluster).state.members.store();
-    let place = store.and_then(|(_, store)| Place::parse(&store.address.to_string()).ok());
-    let Some(place) = place else { return Ok(()) };
+    let Some(place) = present_place(config) else { return Ok(()) };
+    check_authorities(config)?;
     let file = section.credentials.as_deref();
     let files = StoreFiles { credentials: file.map(read_secret).transpose()?, ca_pem: Vec::new() };
     credentials(config, &files, &place)?;
     place.program().and_then(|argv| argv.first()).map_or(Ok(()), |path| check_program(path))
+}
+
+/// Returns the store that the cluster has now.
+fn present_place(config: &Config) -> Option<Place> {
+    let present = settings_copy::present(config);
+    let (_, store) = present.as_ref().unwrap_or(&config.cluster).state.members.store()?;
+    Place::parse(&store.address.to_string()).ok()
+}
+
+/// Returns an error if the present store needs an authority, and the file in `[store] ca` has none.
+fn check_authorities(config: &Config) -> Result<(), String> {
+    let section = config.store.as_ref().filter(|_| config.may_be_boss());
+    let Some(file) = section.and_then(|section| section.ca.as_deref()) else { return Ok(()) };
+    let Some(place) = present_place(config) else { return Ok(()) };
+    let pem = read_file(file, LONGEST_BUNDLE).map_err(unreadable(file, "ca"))?;
+    store::check_authorities(&place, &pem).map_err(|why| format!("{}: {why}", file.display()))
 }
 
 /// Returns why this user could not run the program of a store.
@@ -271,6 +286,10 @@ mod tests {
         let with_key_as_ca = config("etcd:https://127.0.0.1:9/web", "[store]\nca = \"store.key\"");
         fs::write(&key, "user = boss\npassword = geheim\n").expect("ours");
         assert!(check(&with_key_as_ca).is_err_and(|why| why.contains("no certificate")));
+        for refused in [for_reload(&with_key_as_ca, None).err(), check_again(&with_key_as_ca).err()]
+        {
+            assert!(refused.is_some_and(|why| why.contains("store.key: there is no certificate")));
+        }
         let why = check(&config("run:/nowhere/store web", "")).expect_err("it is missing");
         assert!(why.starts_with("/nowhere/store, the program of the store: "), "{why}");
         assert_eq!(check(&config("run:/bin/sh web", "")), Ok(()));

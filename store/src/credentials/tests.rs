@@ -1,6 +1,10 @@
 use super::{Credentials, Secret};
 use crate::place::Kind;
 
+fn secret_in(text: &str, kind: Kind) -> Secret {
+    Credentials::parse(text, kind).unwrap().secret.unwrap()
+}
+
 fn error(text: &str, kind: Kind) -> String {
     Credentials::parse(text, kind).err().unwrap()
 }
@@ -8,7 +12,7 @@ fn error(text: &str, kind: Kind) -> String {
 #[test]
 fn the_file_of_the_aws_tools_is_read() {
     let text = "# mine\n[default]\naws_access_key_id = AKID\naws_secret_access_key=a/b+c=\n\n";
-    let Secret::Keys(keys) = Credentials::parse(text, Kind::S3).unwrap().0 else { panic!() };
+    let Secret::Keys(keys) = secret_in(text, Kind::S3) else { panic!() };
     assert_eq!((&*keys.id, &*keys.secret), ("AKID", "a/b+c="));
     assert_eq!((keys.token, keys.region), (None, None));
 }
@@ -16,7 +20,7 @@ fn the_file_of_the_aws_tools_is_read() {
 #[test]
 fn a_file_of_windows_is_read() {
     let text = "\u{feff}user = boss\r\npassword = geheim\r\n";
-    let secret = Credentials::parse(text, Kind::Etcd).unwrap().0;
+    let secret = secret_in(text, Kind::Etcd);
     assert!(
         matches!(secret, Secret::User { name, password } if name == "boss" && password == "geheim")
     );
@@ -28,28 +32,21 @@ fn quotes_around_a_value_are_no_part_of_it() {
         [("\"a b\"", "a b"), ("'\"a\"'", "\"a\""), ("\"a'", "\"a'"), ("\"", "\"")]
     {
         let text = format!("user = boss\npassword = {written}\n");
-        let secret = Credentials::parse(&text, Kind::Etcd).unwrap().0;
+        let secret = secret_in(&text, Kind::Etcd);
         assert!(matches!(secret, Secret::User { password, .. } if password == meant), "{written}");
     }
 }
 
 #[test]
 fn each_store_has_its_own_names() {
-    let Secret::AccountKey(key) = Credentials::parse("account-key = aGk=", Kind::Azure).unwrap().0
-    else {
-        panic!()
-    };
+    let Secret::AccountKey(key) = secret_in("account-key = aGk=", Kind::Azure) else { panic!() };
     assert_eq!(key, b"hi");
-    let Secret::AccessSignature(query) =
-        Credentials::parse("sas = ?sv=1&sig=x%3D", Kind::Azure).unwrap().0
-    else {
+    let Secret::AccessSignature(query) = secret_in("sas = ?sv=1&sig=x%3D", Kind::Azure) else {
         panic!()
     };
     assert_eq!(query, "sv=1&sig=x%3D");
     let text = "user = boss\npassword = with blanks # and more";
-    let Secret::User { name, password } = Credentials::parse(text, Kind::Etcd).unwrap().0 else {
-        panic!()
-    };
+    let Secret::User { name, password } = secret_in(text, Kind::Etcd) else { panic!() };
     assert_eq!((&*name, &*password), ("boss", "with blanks # and more"));
     assert!(Credentials::parse("access-key = GOOG1\nsecret = s", Kind::Google).is_ok());
 }
@@ -85,5 +82,50 @@ fn no_error_shows_a_secret() {
     ] {
         let error = error(text, kind);
         assert!(!error.contains("hunter2") && !error.contains("ter2"), "{error}");
+    }
+}
+
+#[test]
+fn values_are_read_as_other_tools_offer_them() {
+    let text = "AWS_ACCESS_KEY_ID=AKID\nAWS_SECRET_ACCESS_KEY=s";
+    assert!(matches!(secret_in(text, Kind::S3), Secret::Keys(keys) if keys.id == "AKID"));
+    let url = secret_in("sas = https://a.example/b?sv=1&sig=x", Kind::Azure);
+    assert!(matches!(url, Secret::AccessSignature(query) if query == "sv=1&sig=x"));
+}
+
+/// Returns a certificate and its key.
+fn client_certificate() -> (String, String) {
+    let made = rcgen::generate_simple_self_signed(["alpha".to_owned()]).unwrap();
+    (made.cert.pem(), made.signing_key.serialize_pem())
+}
+
+#[test]
+fn a_client_certificate_stands_alone_or_beside_the_values() {
+    let (certificate, key) = client_certificate();
+    for (text, has_secret) in [
+        (format!("{certificate}{key}"), false),
+        (format!("\u{feff}{key}\n{certificate}").replace('\n', "\r\n"), false),
+        (format!("user = boss\n{certificate}password = geheim\n{key}"), true),
+    ] {
+        let found = Credentials::parse(&text, Kind::Etcd).unwrap();
+        assert_eq!((found.certificate.is_some(), found.secret.is_some()), (true, has_secret));
+    }
+    assert!(error(&format!("{certificate}{key}"), Kind::Azure).contains("account-key"));
+}
+
+#[test]
+fn a_client_certificate_that_cannot_be_used_gets_the_remedy_and_its_key_is_not_shown() {
+    let ((certificate, key), (other, _)) = (client_certificate(), client_certificate());
+    let secret = key.lines().nth(1).unwrap();
+    for (text, why) in [
+        (certificate.clone(), "has no key"),
+        (key.clone(), "has no client certificate"),
+        (format!("{certificate}{}", key.replace("PRIVATE", "ENCRYPTED PRIVATE")), "passphrase"),
+        (format!("{other}{certificate}{key}"), "not that of the first certificate"),
+        (format!("\n{}", &key[..key.len() / 2]), "line 2: this block has no line -----END"),
+        (format!("{certificate}{}", key.replace(secret, &format!("{secret}!"))), "damaged"),
+    ] {
+        let error = error(&text, Kind::Etcd);
+        assert!(error.contains(why) && !error.contains(secret), "{why}: {error}");
     }
 }

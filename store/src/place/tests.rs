@@ -56,7 +56,7 @@ fn what_cannot_be_an_address_is_refused_with_the_reason() {
         ("s3:host/bucket/key", "https:// is missing"),
         ("s3:https://host", "bucket or the key is missing"),
         ("s3:https://host/bucket", "bucket or the key is missing"),
-        ("s3:https://host/bucket//key", "bucket or the key is missing"),
+        ("s3:https://host/bucket//key", "two slashes in a row"),
         ("s3:https://host/bucket/", "bucket or the key is missing"),
         ("s3:https://host/bucket/../key", "have only the letters"),
         ("s3:https://host/bucket/a key", "have only the letters"),

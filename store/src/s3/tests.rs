@@ -100,7 +100,7 @@ fn a_refusal_says_what_to_do() {
     for (status, code, remedy) in [
         (301, "PermanentRedirect", "use the address of the bucket's own region"),
         (400, "AuthorizationHeaderMalformed", "`region = ...`"),
-        (403, "AccessDenied", "may this key read and write the object"),
+        (403, "AccessDenied", "may they read and write the object"),
         (403, "RequestTimeTooSkewed", "the clock of this server is wrong"),
         (404, "NoSuchBucket", "the bucket or container does not exist"),
         (501, "NotImplemented", "no conditional writes"),

@@ -78,8 +78,8 @@ async fn a_write_that_creates_the_object_is_sent_only_once() {
 
 #[tokio::test]
 async fn hosts_that_fail_do_not_hide_one_that_works() {
-    let error = Fault::Says(answer(503, "", ""));
-    for fault in [error, Fault::SaysLast(String::new())] {
+    let errors = [503, 404, 403, 429].map(|status| Fault::Says(answer(status, "", "")));
+    for fault in errors.into_iter().chain([Fault::SaysLast(String::new())]) {
         let hosts = [(); 3].map(|()| Server::start(None));
         for host in &hosts[..2] {
             host.state().faults.extend(vec![fault.clone(); 10]);
@@ -90,10 +90,21 @@ async fn hosts_that_fail_do_not_hide_one_that_works() {
         for _ in 0..5 {
             results.push(client.read().await);
         }
-        assert!(matches!(results[0], Err(Failure::Unknown(_))), "{results:?}");
+        assert!(results[0].is_err(), "{results:?}");
         assert_eq!(results[2..], [Ok(None), Ok(None), Ok(None)]);
         assert_eq!(hosts[0].state().requests.len(), 1);
     }
+}
+
+#[tokio::test]
+async fn a_client_avoids_the_host_that_has_failed_for_another_one() {
+    let [failing, working] = [(); 2].map(|()| Server::start(None));
+    failing.state().faults.extend(vec![Fault::Says(answer(503, "", "")); 10]);
+    let first = failing.client();
+    first.set_addresses(vec![failing.address, working.address]);
+    // This request is never sent twice.
+    assert!(first.swap(None, b"text").await.is_err());
+    assert_eq!(failing.client().with_addresses_of(&first).read().await, Ok(None));
 }
 
 #[tokio::test]

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use std::thread;
 
 use rcgen::{BasicConstraints, CertificateParams, IsCa, KeyPair};
-use rustls::{ServerConfig, SupportedProtocolVersion};
+use rustls::server::WebPkiClientVerifier;
+use rustls::{RootCertStore, ServerConfig, SupportedProtocolVersion};
 use rustls_pki_types::PrivateKeyDer;
 use store::{Client, Credentials, Failure, Kind, Place, Store};
 
@@ -20,13 +21,24 @@ fn start() -> (Server, String) {
 fn start_with(version: &'static SupportedProtocolVersion, is_ca: IsCa) -> (Server, String) {
     let mut params = CertificateParams::new(["store.example".to_owned()]).unwrap();
     params.is_ca = is_ca;
+    start_for(version, &params, RootCertStore::empty())
+}
+
+/// If there are `clients`, the server asks for the certificate of one of them.
+fn start_for(
+    version: &'static SupportedProtocolVersion,
+    params: &CertificateParams,
+    clients: RootCertStore,
+) -> (Server, String) {
     let signing_key = KeyPair::generate().unwrap();
     let cert = params.self_signed(&signing_key).unwrap();
     let provider = Arc::new(rustls::crypto::ring::default_provider());
+    let verifier = WebPkiClientVerifier::builder_with_provider(clients.into(), provider.clone());
+    let verifier = verifier.build().unwrap_or_else(|_| WebPkiClientVerifier::no_client_auth());
     let config = ServerConfig::builder_with_provider(provider)
         .with_protocol_versions(&[version])
         .unwrap()
-        .with_no_client_auth()
+        .with_client_cert_verifier(verifier)
         .with_single_cert(
             vec![cert.der().clone()],
             PrivateKeyDer::Pkcs8(signing_key.serialize_der().into()),
@@ -36,9 +48,13 @@ fn start_with(version: &'static SupportedProtocolVersion, is_ca: IsCa) -> (Serve
 }
 
 fn client(server: &Server, ca: &str) -> Result<Client, String> {
+    client_with(server, ca, CREDENTIALS)
+}
+
+fn client_with(server: &Server, ca: &str, credentials: &str) -> Result<Client, String> {
     let place = Place::parse("s3:https://store.example/bucket/web")?;
     let client =
-        Client::new(place, Some(Credentials::parse(CREDENTIALS, Kind::S3)?), ca.as_bytes())?;
+        Client::new(place, Some(Credentials::parse(credentials, Kind::S3)?), ca.as_bytes())?;
     // The name is never looked up.
     client.set_addresses(vec![server.address]);
     Ok(client)
@@ -53,6 +69,37 @@ async fn a_server_with_a_known_certificate_is_asked() {
         assert!(client.swap(None, b"text").await.is_ok());
         assert_eq!(client.read().await.unwrap().unwrap().bytes, b"text");
     }
+}
+
+#[tokio::test]
+async fn a_server_that_asks_for_a_client_certificate_gets_that_of_the_credentials() {
+    let [known, unknown] =
+        [(); 2].map(|()| rcgen::generate_simple_self_signed(["alpha".to_owned()]).unwrap());
+    let mut clients = RootCertStore::empty();
+    clients.add(known.cert.der().clone()).unwrap();
+    let [known, unknown] =
+        [known, unknown].map(|it| it.cert.pem() + &it.signing_key.serialize_pem());
+    let params = CertificateParams::new(["store.example".to_owned()]).unwrap();
+    for version in [&rustls::version::TLS13, &rustls::version::TLS12] {
+        let (server, certificate) = start_for(version, &params, clients.clone());
+        let read = async |own: &str| {
+            let client = client_with(&server, &certificate, &format!("{CREDENTIALS}{own}"));
+            client.unwrap().read().await.map_err(|why| why.to_string())
+        };
+        assert!(read("").await.unwrap_err().contains("asks for a client certificate"));
+        assert!(read(&unknown).await.is_err());
+        assert!(server.state().requests.is_empty());
+        assert_eq!(read(&known).await, Ok(None));
+    }
+}
+
+#[tokio::test]
+async fn a_certificate_that_has_expired_is_not_blamed_on_its_authority() {
+    let mut params = CertificateParams::new(["store.example".to_owned()]).unwrap();
+    params.not_after = rcgen::date_time_ymd(2020, 1, 1);
+    let (server, certificate) = start_for(&rustls::version::TLS13, &params, RootCertStore::empty());
+    let why = client(&server, &certificate).unwrap().read().await.unwrap_err().to_string();
+    assert!(why.contains("has expired: renew it"), "{why}");
 }
 
 #[tokio::test]

@@ -3,6 +3,7 @@
 
 mod fitness;
 mod program;
+mod remote;
 mod report;
 mod seat;
 mod thread;

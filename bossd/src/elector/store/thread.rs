@@ -1,30 +1,26 @@
 //! The thread that talks to the store. The election never waits for it: orders and news go through
-//! channels. It encodes and signs the record, and looks up the addresses of the store.
+//! channels. It encodes and signs the record.
 
-use std::cell::Cell;
 use std::io;
 use std::path::PathBuf;
 use std::rc::Rc;
 use std::sync::Arc;
 
 use ::store::{Client, Credentials, Failure, Object, Place, Store, Swap};
-use election::{ClusterState, Moment, Span, StoreAnswer, StoreOrder, StoreRequest, Tag};
+use election::{ClusterState, StoreAnswer, StoreOrder, StoreRequest, Tag};
 use tokio::sync::mpsc::{self, UnboundedReceiver, UnboundedSender};
 use tokio::task::{LocalSet, spawn_blocking, spawn_local};
 use tracing::info;
 
 use super::fitness::{self, FILE, FitnessResult, NoVerdict};
 use super::program::Programs;
+use super::remote::Remote;
 use super::trial::{TrialResult, try_write};
-use crate::clock;
 use crate::elector::look_ups::LookUps;
 use crate::ipc::store::StoreFiles;
 use crate::program_store::ProgramStore;
 use crate::state::record::{NoRecord, RecordText};
 use crate::tls::AuthorityId;
-
-/// How long the addresses of a store are used before they are looked up again.
-const FRESH: Span = Span::from_secs(60);
 
 /// Sends orders to the thread. It ends when this is dropped. The proxy has one request under way, and
 /// gives up one a second at most, so the queue stays short.
@@ -148,7 +144,7 @@ struct OpenRecord {
 
 impl OpenRecord {
     fn new(access: StoreAccess, helpers: &Helpers) -> Self {
-        let object = StoreObject::open(&access, access.beside.as_deref(), helpers);
+        let object = StoreObject::open(&access, access.beside.as_deref(), None, helpers);
         Self { access, object }
     }
 
@@ -178,7 +174,12 @@ impl OpenRecord {
 
     /// Returns the object for checks.
     fn beside(&self, helpers: &Helpers) -> Result<StoreObject, String> {
-        StoreObject::open(&self.access, Some(&self.access.check), helpers)
+        StoreObject::open(
+            &self.access,
+            Some(&self.access.check),
+            self.object.as_ref().ok(),
+            helpers,
+        )
     }
 
     async fn check(&self, helpers: &Helpers) -> Result<FitnessResult, NoVerdict> {
@@ -242,12 +243,18 @@ async fn ask(
 
 /// An object in the store.
 enum StoreObject {
-    Remote(Rc<Remote>),
+    Remote(Remote),
     Program(ProgramStore<Programs>),
 }
 
 impl StoreObject {
-    fn open(access: &StoreAccess, beside: Option<&str>, helpers: &Helpers) -> Result<Self, String> {
+    /// `record` is another object in the same store, if one is open.
+    fn open(
+        access: &StoreAccess,
+        beside: Option<&str>,
+        record: Option<&Self>,
+        helpers: &Helpers,
+    ) -> Result<Self, String> {
         let address = &access.text.place;
         let place = Place::parse(address)?;
         if place.program().is_some() {
@@ -266,70 +273,26 @@ impl StoreObject {
         let place = beside.map_or_else(|| place.clone(), |suffix| place.beside(suffix));
         let host = place.host().to_owned();
         let client = Client::new(place, credentials, &files.ca_pem)?;
-        let (look_ups, looked_up) = (helpers.look_ups.clone(), Cell::new(None));
-        Ok(Self::Remote(Rc::new(Remote { client, host, look_ups, looked_up })))
+        Ok(Self::Remote(match record {
+            Some(Self::Remote(record)) => record.sharing_addresses(client),
+            _ => Remote::new(client, &host, helpers.look_ups.clone()),
+        }))
     }
 }
 
 impl Store for StoreObject {
     async fn read(&self) -> Result<Option<Object>, Failure> {
         match self {
-            Self::Remote(remote) => {
-                remote.find().await?;
-                remote.client.read().await
-            }
+            Self::Remote(remote) => remote.read().await,
             Self::Program(program) => program.read().await,
         }
     }
 
     async fn swap(&self, expected: Option<&str>, bytes: &[u8]) -> Result<Swap, Failure> {
         match self {
-            Self::Remote(remote) => {
-                remote.find().await?;
-                remote.client.swap(expected, bytes).await
-            }
+            Self::Remote(remote) => remote.swap(expected, bytes).await,
             Self::Program(program) => program.swap(expected, bytes).await,
         }
-    }
-}
-
-/// A store that is reached over the network.
-struct Remote {
-    client: Client,
-    /// `HOST:PORT`
-    host: String,
-    look_ups: LookUps,
-    /// When the addresses were looked up last; `None` before the first answer.
-    looked_up: Cell<Option<Moment>>,
-}
-
-impl Remote {
-    /// Makes sure that the client has addresses. Once it has some, no request waits for a name server,
-    /// because that may be what was lost.
-    async fn find(self: &Rc<Self>) -> Result<(), Failure> {
-        let now = clock::now();
-        match self.looked_up.get() {
-            None => {
-                let why =
-                    |why| Failure::Refused(format!("{} cannot be looked up: {why}", self.host));
-                self.look_up().await.map_err(why)
-            }
-            Some(at) => {
-                if at.plus(FRESH).over_when_either(now) {
-                    self.looked_up.set(Some(now));
-                    let remote = Rc::clone(self);
-                    // The former addresses stay in use if this fails.
-                    spawn_local(async move { remote.look_up().await });
-                }
-                Ok(())
-            }
-        }
-    }
-
-    async fn look_up(&self) -> Result<(), String> {
-        self.client.set_addresses(self.look_ups.addresses(&self.host).await?);
-        self.looked_up.set(Some(clock::now()));
-        Ok(())
     }
 }
 

@@ -27,13 +27,19 @@ pub(super) enum TrialResult {
 /// Writes to the `object` of the check, which is beside the `record`.
 pub(super) async fn try_write(object: &impl Store, record: &impl Store) -> TrialResult {
     let found = match object.read().await {
+        Ok(found) => Ok(found),
+        Err(_) if record.read().await.is_err() => return TrialResult::CannotRead,
+        // The first request may have gone to a host that has failed.
+        Err(_) => object.read().await,
+    };
+    let found = match found {
         Ok(found) => found,
         // The credentials are only for the record, and maybe only for reading it.
-        Err(Failure::Refused(why)) if record.read().await.is_ok() => {
+        Err(Failure::Refused(why)) => {
             let why = format!("the object for checks beside the record is refused: {why}");
             return TrialResult::CannotWrite(Failure::Refused(why));
         }
-        Err(_) => return TrialResult::CannotRead,
+        Err(unknown) => return TrialResult::CannotWrite(unknown),
     };
     let text = format!("boss trial {:016x}\n", crate::elector::seed());
     let begun = clock::now();
@@ -164,6 +170,31 @@ mod tests {
         assert_eq!(after(900), TrialResult::MayWrite(Span::from_millis(900)));
         let TrialResult::CannotWrite(why) = after(1_500) else { panic!("it is too slow") };
         assert!(why.to_string().contains("lease = \"3s\""), "{why}");
+    }
+
+    /// It fails this many reads, and refuses every write.
+    struct ReadOnly(std::cell::Cell<u32>);
+
+    impl Store for ReadOnly {
+        async fn read(&self) -> Result<Option<Object>, Failure> {
+            let failures = self.0.replace(self.0.get().saturating_sub(1));
+            if failures > 0 { Err(Failure::Unknown("503".to_owned())) } else { Ok(None) }
+        }
+
+        async fn swap(&self, _: Option<&str>, _: &[u8]) -> Result<Swap, Failure> {
+            Err(Failure::Refused("403".to_owned()))
+        }
+    }
+
+    #[tokio::test]
+    async fn a_trial_says_nothing_only_if_the_record_cannot_be_read_either() {
+        for (beside, record, wanted) in [
+            (1, 0, TrialResult::CannotWrite(Failure::Refused("403".to_owned()))),
+            (2, 0, TrialResult::CannotWrite(Failure::Unknown("503".to_owned()))),
+            (1, 1, TrialResult::CannotRead),
+        ] {
+            assert_eq!(try_write(&ReadOnly(beside.into()), &ReadOnly(record.into())).await, wanted);
+        }
     }
 
     #[test]

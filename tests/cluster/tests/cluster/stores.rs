@@ -2,15 +2,16 @@
 //! `tests/stores` gets them.
 
 use std::fs::{self, File, Permissions};
-use std::io::Write;
+use std::io::{self, Write};
 use std::net::{SocketAddr, TcpListener};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
+use bossctl::ca;
 use bossctl::playground::ports::reserve;
 use harness::store::TIE;
-use harness::{Seen, bossctl, bossd, http, programs, until};
+use harness::{Bed, Seen, bossctl, bossd, http, programs, until};
 use store::{Client, Credentials, Failure, Kind, Object, Place, Store, Swap};
 use tempfile::TempDir;
 
@@ -98,38 +99,47 @@ fn serves_a_failover(address: &str, credentials: Option<&str>) {
     if let Some(text) = credentials {
         with_credentials(&bed, text);
     }
+    fails_over(&mut bed);
+}
+
+fn fails_over(bed: &mut Bed) {
     bed.start_all().expect("started");
     // Each check has 700 requests, and Azurite needs much processor time for them.
     bed.until_worked("both servers have checked the store", |seen| {
         let checked = |seen: &Seen| seen.status()?.member(TIE)?.store.as_ref()?.checked_s;
         seen.iter().all(|seen| checked(seen).is_some()).then_some(())
     });
-    let first = ready(&mut bed);
+    let first = ready(bed);
     bed.host_dies(first.index);
     let second = bed.boss_after(&first);
-    renewals(&mut bed, &second, 20);
+    renewals(bed, &second, 20);
     bed.judge(Some(&second));
 }
 
 /// Returns a running etcd and the address of a record in it.
 fn start_etcd(options: &[&str]) -> Option<(Running, String)> {
+    start_etcd_with("http", options)
+}
+
+fn start_etcd_with(scheme: &str, options: &[&str]) -> Option<(Running, String)> {
     let etcd = program("etcd")?;
-    let (directory, [client, peer]) = (directory(), free());
+    let (directory, [client, peer, health]) = (directory(), free());
     let mut command = Command::new(etcd);
     command.arg("--data-dir").arg(directory.path().join("data")).args(["--name", "store"]);
-    for (option, address) in [
-        ("--listen-client-urls", client),
-        ("--advertise-client-urls", client),
-        ("--listen-peer-urls", peer),
-        ("--initial-advertise-peer-urls", peer),
+    for (option, scheme, address) in [
+        ("--listen-client-urls", scheme, client),
+        ("--advertise-client-urls", scheme, client),
+        ("--listen-peer-urls", "http", peer),
+        ("--initial-advertise-peer-urls", "http", peer),
+        ("--listen-metrics-urls", "http", health),
     ] {
-        command.arg(option).arg(format!("http://{address}"));
+        command.arg(option).arg(format!("{scheme}://{address}"));
     }
     command.arg("--initial-cluster").arg(format!("store=http://{peer}")).args(options);
     let etcd = Running::start(&mut command, directory);
     // 503 while it has no leader.
-    answers(client, "GET", "/health", 200);
-    Some((etcd, format!("etcd:http://{client}/boss/web")))
+    answers(health, "GET", "/health", 200);
+    Some((etcd, format!("etcd:{scheme}://{client}/boss/web")))
 }
 
 fn run<T>(work: impl Future<Output = T>) -> T {
@@ -142,6 +152,43 @@ fn a_record_can_be_in_etcd() {
     let Some((etcd, address)) = start_etcd(&[]) else { return };
     keeps_its_word(etcd.path(), &address, None);
     serves_a_failover(&address, None);
+}
+
+#[test]
+fn a_record_can_be_in_an_etcd_that_asks_for_a_client_certificate() {
+    let home = directory();
+    let (dir, addresses) = (home.path().join("ca"), ["127.0.0.1".to_owned()]);
+    ca::init(&dir, "stores", &mut io::sink()).expect("made");
+    for node in ["etcd", "client"] {
+        let request = ca::Issue { node, dir: &dir, to: None, addresses: &addresses };
+        ca::issue(&request, &mut io::sink()).expect("issued");
+    }
+    let path = |file: &str| dir.join(file).display().to_string();
+    let [authority, certificate, key] = ["ca.crt", "etcd/node.crt", "etcd/node.key"].map(path);
+    let options = [
+        "--client-cert-auth",
+        "--trusted-ca-file",
+        &authority,
+        "--cert-file",
+        &certificate,
+        "--key-file",
+        &key,
+    ];
+    let Some((_etcd, address)) = start_etcd_with("https", &options) else { return };
+    let mut bed = prepare(&address);
+    for index in 0..bed.size() {
+        let file = bed.node(index).dir.join("node.toml");
+        let text = fs::read_to_string(&file).expect("its file");
+        fs::write(file, format!("{text}\n[store]\nca = \"{authority}\"\n")).expect("written");
+    }
+    let mut command = Command::new(bossd());
+    let output = command.arg("--check-store").arg(bed.node(0).config()).output().expect("it runs");
+    let said = String::from_utf8_lossy(&output.stderr);
+    assert!(!output.status.success() && said.contains("asks for a client certificate"), "{said}");
+    let own = ["client/node.crt", "client/node.key"]
+        .map(|file| fs::read_to_string(path(file)).expect("issued"));
+    with_credentials(&bed, &own.concat());
+    fails_over(&mut bed);
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! Tests the answers to the requests of the proxy, with a store that is a variable.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 
 use election::{ClusterId, Incarnation, Record, Term};
 

@@ -1,0 +1,124 @@
+//! A store that is reached over the network, and the look-ups of its name. Once the client has
+//! addresses, no request waits for a name server, because that may be what was lost.
+
+use std::cell::Cell;
+use std::pin::pin;
+use std::rc::Rc;
+use std::time::Duration;
+
+use ::store::{Client, Failure, Object, Store, Swap};
+use election::{Moment, Span};
+use tokio::task::spawn_local;
+use tokio::time::timeout;
+
+use crate::clock;
+use crate::elector::look_ups::LookUps;
+
+/// How long the addresses of a store are used before they are looked up again.
+const FRESH: Span = Span::from_secs(60);
+/// The same while requests fail or are slow: the store may have another address.
+const WHILE_IN_TROUBLE: Span = Span::from_secs(1);
+/// The client sends a request again soon after this time, then to the new address.
+const SLOW: Duration = Duration::from_millis(200);
+
+#[derive(Clone)]
+pub(super) struct Remote {
+    client: Rc<Client>,
+    /// `HOST:PORT`
+    host: Rc<str>,
+    look_ups: LookUps,
+    /// When the addresses were looked up last; `None` before the first answer.
+    looked_up: Rc<Cell<Option<Moment>>>,
+}
+
+impl Remote {
+    pub(super) fn new(client: Client, host: &str, look_ups: LookUps) -> Self {
+        Self { client: Rc::new(client), host: host.into(), look_ups, looked_up: Rc::default() }
+    }
+
+    /// Returns another object in the same store, which uses what this one knows of its addresses.
+    pub(super) fn sharing_addresses(&self, client: Client) -> Self {
+        Self { client: Rc::new(client.with_addresses_of(&self.client)), ..self.clone() }
+    }
+
+    async fn ask<T>(
+        &self,
+        request: impl Future<Output = Result<T, Failure>>,
+    ) -> Result<T, Failure> {
+        if self.looked_up.get().is_none() {
+            let why = |why| Failure::Refused(format!("{} cannot be looked up: {why}", self.host));
+            self.look_up().await.map_err(why)?;
+        }
+        self.look_up_after(FRESH);
+        let mut request = pin!(request);
+        let early = timeout(SLOW, &mut request).await;
+        if !matches!(early, Ok(Ok(_))) {
+            self.look_up_after(WHILE_IN_TROUBLE);
+        }
+        match early {
+            Ok(result) => result,
+            Err(_) => request.await,
+        }
+    }
+
+    /// Starts a look-up if the last one is older than `age`.
+    fn look_up_after(&self, age: Span) {
+        let now = clock::now();
+        if self.looked_up.get().is_some_and(|at| at.plus(age).over_when_either(now)) {
+            self.looked_up.set(Some(now));
+            let remote = self.clone();
+            // The former addresses stay in use if this fails.
+            spawn_local(async move { remote.look_up().await });
+        }
+    }
+
+    async fn look_up(&self) -> Result<(), String> {
+        self.client.set_addresses(self.look_ups.addresses(&self.host).await?);
+        self.looked_up.set(Some(clock::now()));
+        Ok(())
+    }
+}
+
+impl Store for Remote {
+    async fn read(&self) -> Result<Option<Object>, Failure> {
+        self.ask(self.client.read()).await
+    }
+
+    async fn swap(&self, expected: Option<&str>, bytes: &[u8]) -> Result<Swap, Failure> {
+        self.ask(self.client.swap(expected, bytes)).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::TcpListener;
+
+    use ::store::Place;
+    use tokio::sync::mpsc;
+    use tokio::task::LocalSet;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_store_that_refuses_the_connection_or_is_silent_is_looked_up_again() {
+        let silent = TcpListener::bind("127.0.0.1:0").expect("a free port");
+        let silent_address = silent.local_addr().expect("bound").to_string();
+        // No program can listen on port 0.
+        for address in ["127.0.0.1:0", &silent_address] {
+            let (asks, mut asked) = mpsc::unbounded_channel();
+            let look_ups = LookUps::new(move |_, question| asks.send(question).is_ok());
+            let place = Place::parse("etcd:http://127.0.0.1:9/web").expect("valid");
+            let client = Client::new(place, None, &[]).expect("valid");
+            client.set_addresses(vec![address.parse().expect("an address")]);
+            let remote = Remote::new(client, "store.example:9", look_ups);
+            remote.looked_up.set(Some(clock::now().minus(WHILE_IN_TROUBLE)));
+            let looks_up = LocalSet::new()
+                .run_until(async {
+                    spawn_local(async move { remote.read().await });
+                    timeout(Duration::from_secs(30), asked.recv()).await
+                })
+                .await;
+            assert!(matches!(looks_up, Ok(Some(_))), "{address}");
+        }
+    }
+}

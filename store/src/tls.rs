@@ -1,0 +1,155 @@
+//! The encryption of the connections to a store: the authorities that are trusted, the certificate of
+//! this client if it has one, and the remedies if the two sides do not agree.
+
+use std::io;
+use std::sync::Arc;
+
+use rustls::crypto::ring::default_provider;
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
+use rustls::{AlertDescription, CertificateError, ClientConfig, RootCertStore};
+use rustls_pki_types::pem::PemObject;
+use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use tokio_rustls::TlsConnector;
+
+/// How to encrypt, and the name that the certificate must have.
+#[derive(Clone)]
+pub(crate) struct Tls {
+    pub(crate) connector: TlsConnector,
+    pub(crate) name: ServerName<'static>,
+    has_certificate: bool,
+}
+
+/// The certificate that this client shows, with its key.
+#[derive(Clone)]
+pub(crate) struct ClientCertificate(Arc<CertifiedKey>);
+
+impl ClientCertificate {
+    /// Reads the certificate, those of the authorities above it, and the key. No error shows the key.
+    pub(crate) fn parse(pem: &[u8]) -> Result<Self, String> {
+        let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
+        let chain =
+            chain.map_err(|_| "the client certificate or its key is damaged: copy both again")?;
+        if chain.is_empty() {
+            return Err("the key has no client certificate beside it: add that".to_owned());
+        }
+        let key = PrivateKeyDer::from_pem_slice(pem).map_err(
+            |_| "the client certificate has no key beside it: add the key, without a passphrase",
+        )?;
+        match CertifiedKey::from_der(chain, key, &default_provider()) {
+            Ok(certified) => Ok(Self(Arc::new(certified))),
+            Err(rustls::Error::InconsistentKeys(_)) => {
+                Err("the key is not that of the first certificate: put the client certificate \
+                     before those of its authorities"
+                    .to_owned())
+            }
+            Err(error) => Err(format!(
+                "the client certificate cannot be used ({error}): it needs X.509 version 3, and a key \
+                 of RSA with 2048 bits or more, P-256, P-384 or Ed25519"
+            )),
+        }
+    }
+}
+
+impl Tls {
+    pub(crate) fn new(
+        name: &str,
+        ca_pem: &[u8],
+        own: Option<ClientCertificate>,
+    ) -> Result<Self, String> {
+        let config = ClientConfig::builder_with_provider(Arc::new(default_provider()))
+            .with_protocol_versions(&[&rustls::version::TLS13, &rustls::version::TLS12])
+            .map_err(|error| error.to_string())?
+            .with_root_certificates(authorities(ca_pem)?);
+        let has_certificate = own.is_some();
+        let mut config = match own {
+            Some(own) => config.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(own.0))),
+            None => config.with_no_client_auth(),
+        };
+        config.alpn_protocols = vec![b"http/1.1".to_vec()];
+        let name = ServerName::try_from(name.to_owned())
+            .map_err(|_| format!("{name} cannot be the name in a certificate"))?;
+        Ok(Self { connector: TlsConnector::from(Arc::new(config)), name, has_certificate })
+    }
+
+    /// Returns the cause and the remedy if one side has refused the other. With TLS 1.3, a store refuses
+    /// a client only after the handshake, in place of its first answer.
+    pub(crate) fn refusal(&self, host: &str, error: &io::Error) -> Option<String> {
+        use AlertDescription as Alert;
+        Some(match error.get_ref()?.downcast_ref()? {
+            rustls::Error::InvalidCertificate(why) => distrust(host, why, error),
+            rustls::Error::AlertReceived(Alert::ProtocolVersion) => {
+                format!("{host} supports neither TLS 1.2 nor 1.3: enable one there")
+            }
+            rustls::Error::AlertReceived(
+                alert @ (Alert::BadCertificate
+                | Alert::CertificateRequired
+                | Alert::CertificateExpired
+                | Alert::CertificateRevoked
+                | Alert::CertificateUnknown
+                | Alert::UnknownCA
+                | Alert::UnsupportedCertificate),
+            ) => {
+                if self.has_certificate {
+                    format!(
+                        "{host} refuses the client certificate in the credentials ({alert:?}): is it \
+                         still valid, for a client, and of an authority that the store trusts? {RELOAD}"
+                    )
+                } else {
+                    format!(
+                        "{host} asks for a client certificate: add one, with its key, to the file of \
+                         [store] credentials. {RELOAD}"
+                    )
+                }
+            }
+            _ => return None,
+        })
+    }
+}
+
+/// bossd reads the files only at its start and at a reload, so the file on the disk may be right.
+pub(crate) const RELOAD: &str =
+    "A changed file needs `bossctl reload`, a systemd credential a restart";
+
+fn distrust(host: &str, why: &CertificateError, error: &io::Error) -> String {
+    match why {
+        CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => {
+            format!(
+                "the certificate of {host} is for another name ({error}): use a name in the address \
+                 that the certificate has"
+            )
+        }
+        CertificateError::Expired | CertificateError::ExpiredContext { .. } => format!(
+            "the certificate of {host} has expired: renew it there, and see that the clock of this \
+             server is right"
+        ),
+        CertificateError::Other(why) if why.to_string().contains("CaUsedAsEndEntity") => format!(
+            "{host} shows the certificate of an authority as its own: give it one with \
+             basicConstraints CA:FALSE"
+        ),
+        _ => format!(
+            "the certificate of {host} cannot be verified ({error}): name the certificate of its \
+             authority in [store] ca (or --ca of a check), and see that the clock of this server is \
+             right. {RELOAD}"
+        ),
+    }
+}
+
+fn authorities(ca_pem: &[u8]) -> Result<RootCertStore, String> {
+    let mut roots = RootCertStore::empty();
+    // Some editors begin a file with a byte-order mark.
+    let ca_pem = ca_pem.strip_prefix(b"\xef\xbb\xbf").unwrap_or(ca_pem);
+    // Bundles of the system have certificates that this library does not know. They are left out.
+    roots.add_parsable_certificates(CertificateDer::pem_slice_iter(ca_pem).flatten());
+    if roots.is_empty() {
+        return Err("there is no certificate of an authority for https://: \
+                    the file in [store] ca needs one in PEM format. Without that key, install \
+                    ca-certificates"
+            .to_owned());
+    }
+    Ok(roots)
+}
+
+/// Returns an error if a store at `place` needs an authority, and `ca_pem` has none.
+pub fn check_authorities(place: &crate::Place, ca_pem: &[u8]) -> Result<(), String> {
+    if place.has_tls() { authorities(ca_pem).map(drop) } else { Ok(()) }
+}
