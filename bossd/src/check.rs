@@ -26,6 +26,9 @@ use crate::{config, sys, sysexits};
 /// Checks the configuration with cluster.toml at `path`. Returns the exit status.
 pub fn run(path: &Path, how: &Checking) -> u8 {
     let host_name = config::host_name().unwrap_or_default();
+    if !how.elsewhere {
+        config::use_credentials_of_unit(path);
+    }
     // Assume the permission to reboot: that of this shell says nothing about the unit or about
     // another server.
     let parsed = config::read_with(path, how.node_file.as_deref()).and_then(|sources| {

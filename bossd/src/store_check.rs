@@ -22,6 +22,7 @@ use crate::executor::store_files;
 use crate::executor::worker::store_program::{StoreProgram, end_all_runs};
 use crate::names::{Found, Question};
 use crate::program_store::ProgramStore;
+use crate::state::directory;
 use crate::state::own_address::with_own_address;
 use crate::state::record::{named_cluster, other_cluster, other_data};
 use crate::state::settings_copy;
@@ -30,6 +31,9 @@ use crate::sysexits;
 /// Checks the store of the configuration with cluster.toml at `path`, or the one that `how` names.
 /// Returns the exit status.
 pub fn run(path: &Path, how: &StoreChecking) -> u8 {
+    if how.credentials.is_none() && how.ca.is_none() {
+        config::use_credentials_of_unit(path);
+    }
     let subject = match CheckedStore::find(path, how) {
         Ok(subject) => subject,
         Err(why) => return refuse(&why, sysexits::CONFIG),
@@ -61,6 +65,8 @@ struct CheckedStore {
     timing: Timing,
     /// The cluster whose record may be there. `None` if no configuration was read.
     cluster: Option<String>,
+    /// This server has its configuration, but has never run it except as a shadow.
+    is_new: bool,
 }
 
 /// What the check has found.
@@ -97,6 +103,7 @@ impl CheckedStore {
             program: StoreProgram::at(address, &config),
             timing: config.cluster.state.timing,
             cluster: has_cluster.then(|| config.cluster.name.clone()),
+            is_new: has_cluster && directory::is_unused(&config.node.state_directory),
         })
     }
 
@@ -192,6 +199,13 @@ impl CheckedStore {
             line(
                 "in use",
                 &format!("by a cluster named {cluster}; no other one can have this key"),
+            );
+        }
+        if used_by.is_some() && self.is_new {
+            line(
+                "warning",
+                "this server has no state of that cluster. If the other one has none either, delete \
+                 the object before the first start, or there will be no boss",
             );
         }
         let yes = if self.is_too_slow(figures) { "only with another timing" } else { "yes" };

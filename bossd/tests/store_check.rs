@@ -88,16 +88,23 @@ fn a_key_with_a_record_is_reported_and_refused_for_a_cluster_with_another_name()
         .expect("ours");
     let (status, said) = check(directory.path(), KEEPS_ITS_WORD);
     assert!(status == Some(0) && said.contains("by a cluster named mail"), "{said}");
-    for (cluster, wanted, text) in
-        [("mail", 0, "in use"), ("web", 1, "another cluster, named mail")]
-    {
+    for (cluster, wanted, text) in [
+        ("mail", 0, "has no state of that cluster"),
+        ("web", 1, "another cluster, named mail"),
+        ("mail", 0, "in use"),
+    ] {
+        let has_state = text == "in use";
+        if has_state {
+            fs::write(directory.path().join("state"), "").expect("ours");
+        }
         let file = format!(
             "[cluster]\nname = \"{cluster}\"\n[[member]]\nname = \"alpha\"\naddress = \
-             \"10.0.0.1:26770\"\n[node]\nname = \"alpha\"\n"
+             \"10.0.0.1:26770\"\n[node]\nname = \"alpha\"\nstate-directory = \".\"\n"
         );
         fs::write(directory.path().join("cluster.toml"), file).expect("ours");
         let (status, said) = check(directory.path(), KEEPS_ITS_WORD);
         assert!(status == Some(wanted) && said.contains(text), "{said}");
+        assert!(!has_state || !said.contains("warning"), "{said}");
     }
 }
 

@@ -52,6 +52,7 @@ pub use canonical::{
 pub use changes::{Difference, NEED_RESTART};
 pub use check::{parse, parse_kept, parse_to_act};
 pub use clashes::Clashes;
+pub use credentials::use_credentials_of_unit;
 pub use discovery::DnsName;
 pub use error::{ConfigError, Place, Problem};
 pub use file::place_of;

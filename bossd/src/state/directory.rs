@@ -232,6 +232,11 @@ pub fn own_claim(path: &Path) -> Result<Option<election::Epoch>, StateDirError> 
     }))
 }
 
+/// Returns whether there is certainly no state file under `path`.
+pub fn is_unused(path: &Path) -> bool {
+    matches!(path.join(STATE).try_exists(), Ok(false))
+}
+
 /// Returns why a start would refuse the state file under `path`. A daemon may be using the directory, so
 /// only what one read of the file shows counts.
 pub fn refusal(path: &Path, owner: &Owner) -> Option<StateDirError> {

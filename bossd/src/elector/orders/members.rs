@@ -157,7 +157,7 @@ pub(super) fn done(change: &MemberChange, before: &Members) -> (String, Option<S
             let text = format!("{node} is no longer a member. Next, {next}");
             let undo = before.find(node).map(|was| {
                 let kind = was.returns_as.unwrap_or(was.kind).name();
-                let (address, priority) = (&was.address, was.priority);
+                let (address, priority) = (as_one_word(&was.address), was.priority);
                 format!("{MEMBER} add --kind {kind} --priority {priority} {node} {address}")
             });
             (text, undo)
@@ -181,9 +181,15 @@ pub(super) fn done(change: &MemberChange, before: &Members) -> (String, Option<S
                 )
             };
             let was = before.find(node).map(|was| &was.address).filter(|was| *was != address);
-            (text, was.map(|was| format!("{MEMBER} set-address {node} {was}")))
+            (text, was.map(|was| format!("{MEMBER} set-address {node} {}", as_one_word(was))))
         }
     }
+}
+
+/// Formats an address for a shell. That of a program has spaces.
+fn as_one_word(address: &election::Address) -> String {
+    let text = address.to_string();
+    if text.contains(' ') { format!("'{}'", text.replace('\'', r"'\''")) } else { text }
 }
 
 /// Describes which changes of members are allowed.

@@ -157,10 +157,15 @@ impl OpenRecord {
                 _ => TrialResult::CannotRead,
             }),
             StoreWork::Ask { request: StoreRequest { id, order }, state } => {
-                let (answer, origin) = match &self.object {
+                let (mut answer, origin) = match &self.object {
                     Ok(object) => ask(object, &self.access.text, order, &state).await,
                     Err(why) => (StoreAnswer::Failed { why: why.clone() }, Origin::Unknown),
                 };
+                if let (StoreAnswer::Strange { why, .. }, Some(end)) =
+                    (&mut answer, &self.access.beside)
+                {
+                    *why = format!("{why} (in shadow mode, its key ends with {end})");
+                }
                 StoreResult::Answer(id, answer, origin)
             }
         }

@@ -181,6 +181,7 @@ fn the_key_may_be_a_credential_of_the_unit() {
         site.start(host);
     }
     let boss = site.boss();
+    site.machine(boss.index).done("bossd --check");
     site.judge(Some(&boss));
 }
 

@@ -58,6 +58,8 @@ fn an_unconfigured_bossd_says_what_to_do_and_a_purge_leaves_nothing() {
          echo '[Service]' >/etc/systemd/system/bossd.service.d/own.conf
          systemctl enable bossd",
     );
+    let said = machine.done("dpkg --remove boss && dpkg --install /mnt/shared/boss.deb");
+    assert!(said.contains("bossd.service is enabled, and starts at the next boot"), "{said}");
     // Only files in the operator's own directories stay, and the output names them.
     let said = machine.done("dpkg --purge boss 2>&1");
     assert!(said.contains("boss: /etc/systemd/system/bossd.service.d stays"), "{said}");

@@ -121,6 +121,7 @@ fn the_boss_of_two_servers_stays_if_a_link_or_the_store_is_lost() {
     });
     site.start_all();
     let boss = ready(&site);
+    site.machine(boss.index).done("bossd --check");
     store.set_link(false).expect("our own link");
     renewals(&site, &boss, 50);
     store.set_link(true).expect("our own link");

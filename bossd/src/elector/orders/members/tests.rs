@@ -67,6 +67,12 @@ fn each_change_says_what_comes_next_and_how_to_undo_it() {
 }
 
 #[test]
+fn the_address_of_a_program_is_one_word_for_a_shell() {
+    let address = parse_address("run:/bin/store it's web").expect("valid");
+    assert_eq!(as_one_word(&address), r"'run:/bin/store it'\''s web'");
+}
+
+#[test]
 fn the_removal_of_a_store_that_has_lost_its_address_names_no_server_and_no_undo() {
     let (mut members, gamma) = (Vec::new(), NodeId::new("gamma"));
     for (name, member) in snapshot().state.members.iter() {
