@@ -3,7 +3,8 @@
 
 use std::fmt::Write as _;
 use std::io::{self, Write as _};
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -19,7 +20,7 @@ use crate::config::{self, Config, Source, Sources};
 use crate::elector::view::store_status::lease_for;
 use crate::executor::runner::tree::become_subreaper;
 use crate::executor::store_files;
-use crate::executor::worker::store_program::{StoreProgram, end_all_runs};
+use crate::executor::worker::store_program::StoreProgram;
 use crate::names::{Found, Question};
 use crate::program_store::ProgramStore;
 use crate::state::directory;
@@ -59,6 +60,8 @@ struct CheckedStore {
     address: String,
     place: Place,
     credentials: Option<Credentials>,
+    /// Where they are from: a systemd credential takes the place of the usual file.
+    credentials_file: Option<PathBuf>,
     ca_pem: Vec<u8>,
     /// Used only if the address names a program.
     program: StoreProgram,
@@ -98,12 +101,17 @@ impl CheckedStore {
         Ok(Self {
             address: address.to_owned(),
             place,
+            credentials_file: credentials
+                .as_ref()
+                .and_then(|_| config.store.as_ref()?.credentials.clone()),
             credentials,
             ca_pem: files.ca_pem,
             program: StoreProgram::at(address, &config),
             timing: config.cluster.state.timing,
             cluster: has_cluster.then(|| config.cluster.name.clone()),
-            is_new: has_cluster && directory::is_unused(&config.node.state_directory),
+            is_new: has_cluster
+                && config.may_be_boss()
+                && directory::is_unused(&config.node.state_directory),
         })
     }
 
@@ -115,7 +123,7 @@ impl CheckedStore {
         let runtime = Builder::new_current_thread().enable_all().build();
         let runtime = runtime.map_err(|error| error.to_string())?;
         if self.place.program().is_some() {
-            return self.try_out_program(runtime, suffix);
+            return self.try_out_program(&runtime, suffix);
         }
         let addresses = addresses(self.place.host())?;
         let tries = addresses.len().min(MOST_HOSTS);
@@ -127,28 +135,27 @@ impl CheckedStore {
     }
 
     /// Runs the program as the worker does, and leaves none of its processes.
-    fn try_out_program(&self, runtime: Runtime, suffix: String) -> Result<Findings, String> {
+    fn try_out_program(&self, runtime: &Runtime, suffix: String) -> Result<Findings, String> {
         become_subreaper().map_err(|error| error.to_string())?;
         let (address, caller) = (&self.address, &self.program);
         let store =
             |beside| ProgramStore { address: address.clone(), beside, caller: caller.clone() };
-        let findings = LocalSet::new().block_on(&runtime, async {
+        LocalSet::new().block_on(runtime, async {
+            let mut check = pin!(self.check_both(store(None), store(Some(suffix)), 1));
             tokio::select! {
                 biased;
                 // Each run has its own process group, which Ctrl-C does not reach.
-                ended = interruption() => Err(match ended {
-                    Ok(()) => "the check was interrupted".to_owned(),
-                    Err(error) => error.to_string(),
-                }),
-                findings = self.check_both(store(None), store(Some(suffix)), 1) => findings,
+                ended = interruption() => ended.map_err(|error| error.to_string())?,
+                findings = &mut check => return findings,
             }
-        });
-        // A thread may still be starting the program.
-        runtime.shutdown_timeout(LAST_START);
-        if let Ok(runtime) = Builder::new_current_thread().enable_all().build() {
-            runtime.block_on(end_all_runs());
-        }
-        findings
+            // A call ends only while it is polled.
+            tokio::select! {
+                biased;
+                () = caller.stop() => {}
+                _ = check => {}
+            }
+            Err("the check was interrupted".to_owned())
+        })
     }
 
     /// Checks that the place of the record is free or has the cluster's record, and then the object
@@ -195,6 +202,9 @@ impl CheckedStore {
         };
         line("address", &self.address);
         line("kind", name(self.place.kind()));
+        if let Some(file) = &self.credentials_file {
+            line("credentials", &file.display().to_string());
+        }
         if let Some(cluster) = used_by {
             line(
                 "in use",
@@ -234,8 +244,6 @@ impl CheckedStore {
 
 /// A request to a host that does not answer takes five seconds.
 const MOST_HOSTS: usize = 3;
-/// A start that takes longer waits for a disk.
-const LAST_START: Duration = Duration::from_secs(1);
 
 /// Waits for a signal that would end this process.
 async fn interruption() -> io::Result<()> {

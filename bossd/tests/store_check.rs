@@ -5,6 +5,7 @@ use std::fs::{self, Permissions};
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::Path;
 use std::process::{Command, Stdio};
+use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, kill};
 use nix::sys::stat::Mode;
@@ -132,29 +133,36 @@ fn a_program_that_leaves_a_process_with_its_output_fails_as_it_does_in_the_daemo
     }
 }
 
-/// Starts a child in another session, which writes its process id to the named pipe `pid` beside it.
+/// Starts a child, which writes its process id to the named pipe `pid` beside it.
 const LEAVES_A_CHILD: &str = r#"#!/bin/sh
-setsid sh -c 'echo $$ >"$0"; exec sleep 60' "${0%/*}/pid" >/dev/null 2>&1 &
+HIDDEN sh -c 'echo $$ >"$0"; exec sleep 60' "${0%/*}/pid" >/dev/null 2>&1 &
 wait
 "#;
 
 #[test]
 fn no_process_of_the_program_outlives_a_check_that_fails_or_is_interrupted() {
-    for signal in [None, Some(Signal::SIGINT), Some(Signal::SIGTERM)] {
+    for (hidden, signal) in
+        [("setsid", None), ("setsid", Some(Signal::SIGINT)), ("env -i", Some(Signal::SIGTERM))]
+    {
         let directory = tempfile::tempdir().expect("a directory");
         let pipe = directory.path().join("pid");
         mkfifo(&pipe, Mode::S_IRWXU).expect("ours");
-        let mut command = command(directory.path(), LEAVES_A_CHILD, 0o755);
+        let mut command =
+            command(directory.path(), &LEAVES_A_CHILD.replace("HIDDEN", hidden), 0o755);
         let mut check = command.stderr(Stdio::null()).spawn().expect("it runs");
-        let child = fs::read_to_string(&pipe).expect("ours").trim().parse().expect("a number");
+        let child: i32 = fs::read_to_string(&pipe).expect("ours").trim().parse().expect("a number");
         kill(Pid::from_raw(check.id().cast_signed()), signal).expect("it runs");
         assert!(!check.wait().expect("it ends").success());
-        let status = fs::read_to_string(format!("/proc/{child}/status")).unwrap_or_default();
-        let lives = !status.is_empty() && !status.contains("(zombie)");
-        if lives {
-            kill(Pid::from_raw(child), Signal::SIGKILL).expect("ours");
+        // A signal that was sent to it takes effect a moment later.
+        let give_up = Instant::now() + Duration::from_secs(20);
+        let lives = || {
+            fs::read_to_string(format!("/proc/{child}/status"))
+                .is_ok_and(|status| !status.contains("(zombie)"))
+        };
+        while lives() {
+            assert!(Instant::now() < give_up, "{hidden}, {signal:?}");
+            std::thread::yield_now();
         }
-        assert!(!lives, "{signal:?}");
     }
 }
 

@@ -19,8 +19,8 @@ impl Addresses {
         }
     }
 
-    pub(crate) fn are_several(&self) -> bool {
-        self.all.len() > 1
+    pub(crate) fn has_other_than(&self, address: SocketAddr) -> bool {
+        self.all.iter().any(|it| *it != address)
     }
 
     pub(crate) fn in_order(&self) -> Vec<SocketAddr> {

@@ -56,7 +56,7 @@ impl Credentials {
             }
         };
         let (values, pem) = Values::parse(text, names)?;
-        let certificate = (!pem.is_empty()).then(|| ClientCertificate::parse(pem.as_bytes()));
+        let certificate = (!pem.is_empty()).then(|| ClientCertificate::parse(&pem));
         let certificate = certificate.transpose()?;
         // Azure and Google never accept a certificate alone.
         let is_enough = certificate.is_some() && matches!(kind, Kind::Etcd | Kind::S3);
@@ -145,7 +145,9 @@ fn entry<'a>(
     }
     let Some((name, value)) = line.split_once('=').map(|(name, value)| (name.trim(), value.trim()))
     else {
-        return Err("this is not `name = value`, nor a part of a block -----BEGIN".to_owned());
+        return Err(
+            "this is not `name = value`, nor a part of a block -----BEGIN: remove it".to_owned()
+        );
     };
     // The variables of the AWS tools have the same names in capitals.
     let Some(known) = names.iter().find(|known| known.eq_ignore_ascii_case(name)) else {

@@ -125,8 +125,8 @@ impl Response {
             ),
             (400, "") => {
                 return Failure::Unknown(
-                    "the store answered 400: a proxy says this if it expects https:// or a client \
-                     certificate"
+                    "the store answered 400: a proxy says this if it expects https://, or a valid \
+                     client certificate"
                         .to_owned(),
                 );
             }

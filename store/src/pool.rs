@@ -83,7 +83,7 @@ impl Pool {
         let response = response.map_err(|error| self.no_answer(&error))?;
         self.has_answered.store(true, Ordering::Relaxed);
         // After a 5xx, a new connection may reach another host behind the same address.
-        let has_choice = response.status >= 500 || lock(&self.addresses).are_several();
+        let has_choice = response.status >= 500 || lock(&self.addresses).has_other_than(address);
         if has_choice && !is_good(&response) {
             lock(&self.kept).retain(|it| it.connection.address != address);
         } else {

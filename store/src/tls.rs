@@ -4,12 +4,14 @@
 use std::io;
 use std::sync::Arc;
 
+use jiff::Timestamp;
 use rustls::crypto::ring::default_provider;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{AlertDescription, CertificateError, ClientConfig, RootCertStore};
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use tokio_rustls::TlsConnector;
+use x509_parser::parse_x509_certificate;
 
 /// How to encrypt, and the name that the certificate must have.
 #[derive(Clone)]
@@ -25,16 +27,26 @@ pub(crate) struct ClientCertificate(Arc<CertifiedKey>);
 
 impl ClientCertificate {
     /// Reads the certificate, those of the authorities above it, and the key. No error shows the key.
-    pub(crate) fn parse(pem: &[u8]) -> Result<Self, String> {
-        let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
-        let chain =
-            chain.map_err(|_| "the client certificate or its key is damaged: copy both again")?;
-        if chain.is_empty() {
-            return Err("the key has no client certificate beside it: add that".to_owned());
+    pub(crate) fn parse(pem: &str) -> Result<Self, String> {
+        let is_encrypted = |line: &str| line.contains("ENCRYPTED") && line.contains([' ', ',']);
+        if pem.lines().any(is_encrypted) {
+            return Err("the key has a passphrase: remove it with `openssl pkey`".to_owned());
         }
-        let key = PrivateKeyDer::from_pem_slice(pem).map_err(
-            |_| "the client certificate has no key beside it: add the key, without a passphrase",
-        )?;
+        let damaged = |_| "the client certificate or its key is damaged: copy both again";
+        let chain = CertificateDer::pem_slice_iter(pem.as_bytes()).collect::<Result<Vec<_>, _>>();
+        let keys = PrivateKeyDer::pem_slice_iter(pem.as_bytes()).collect::<Result<Vec<_>, _>>();
+        let (chain, mut keys) = (chain.map_err(damaged)?, keys.map_err(damaged)?);
+        let own = chain.first().ok_or("the key has no client certificate beside it: add that")?;
+        let key = keys.pop().ok_or("the client certificate has no key beside it: add that")?;
+        if !keys.is_empty() {
+            return Err("there are two keys: remove the old key and its certificates".to_owned());
+        }
+        // A store goes on with its connections and sessions, and may refuse only in a failover.
+        if let Ok((_, own)) = parse_x509_certificate(own)
+            && own.validity().not_after.timestamp() < Timestamp::now().as_second()
+        {
+            return Err("the client certificate has expired: replace it".to_owned());
+        }
         match CertifiedKey::from_der(chain, key, &default_provider()) {
             Ok(certified) => Ok(Self(Arc::new(certified))),
             Err(rustls::Error::InconsistentKeys(_)) => {

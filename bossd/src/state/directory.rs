@@ -232,17 +232,19 @@ pub fn own_claim(path: &Path) -> Result<Option<election::Epoch>, StateDirError> 
     }))
 }
 
-/// Returns whether there is certainly no state file under `path`.
+/// Returns whether there is certainly no state under `path`.
 pub fn is_unused(path: &Path) -> bool {
-    matches!(path.join(STATE).try_exists(), Ok(false))
+    matches!(path.join(STATE).try_exists(), Ok(false)) && !holds_previous(path)
 }
 
 /// Returns why a start would refuse the state file under `path`. A daemon may be using the directory, so
 /// only what one read of the file shows counts.
 pub fn refusal(path: &Path, owner: &Owner) -> Option<StateDirError> {
-    use StateDirError::{Foreign, Newer, Unusable};
+    use StateDirError::{Foreign, Missing, Newer, Unusable};
     let checked = read(path).transpose()?.and_then(|stored| check_owner(path, stored, owner));
-    checked.err().filter(|error| matches!(error, Foreign { .. } | Newer { .. } | Unusable { .. }))
+    checked.err().filter(|error| {
+        matches!(error, Foreign { .. } | Missing { .. } | Newer { .. } | Unusable { .. })
+    })
 }
 
 /// Returns the entry of `node` in the member list of the cluster, if the state file under `path` is

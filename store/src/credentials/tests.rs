@@ -116,9 +116,15 @@ fn a_client_certificate_stands_alone_or_beside_the_values() {
 #[test]
 fn a_client_certificate_that_cannot_be_used_gets_the_remedy_and_its_key_is_not_shown() {
     let ((certificate, key), (other, _)) = (client_certificate(), client_certificate());
+    let mut params = rcgen::CertificateParams::default();
+    params.not_after = rcgen::date_time_ymd(2020, 1, 1);
+    let expired = params.self_signed(&rcgen::KeyPair::from_pem(&key).unwrap()).unwrap().pem();
     let secret = key.lines().nth(1).unwrap();
     for (text, why) in [
         (certificate.clone(), "has no key"),
+        (format!("{expired}{key}"), "has expired"),
+        (format!("{certificate}{key}").repeat(2), "two keys"),
+        (key.replace(secret, &format!("Proc-Type: 4,ENCRYPTED\n{secret}")), "passphrase"),
         (key.clone(), "has no client certificate"),
         (format!("{certificate}{}", key.replace("PRIVATE", "ENCRYPTED PRIVATE")), "passphrase"),
         (format!("{other}{certificate}{key}"), "not that of the first certificate"),

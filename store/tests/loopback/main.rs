@@ -97,6 +97,18 @@ async fn hosts_that_fail_do_not_hide_one_that_works() {
 }
 
 #[tokio::test]
+async fn a_host_that_fails_is_left_when_the_name_has_moved() {
+    let [old, new] = [(); 2].map(|()| Server::start(None));
+    old.state().faults.extend(vec![Fault::Says(answer(404, "", "")); 10]);
+    let client = old.client();
+    assert!(client.read().await.is_err());
+    client.set_addresses(vec![new.address]);
+    // This request may still take the open connection.
+    drop(client.read().await);
+    assert_eq!(client.read().await, Ok(None));
+}
+
+#[tokio::test]
 async fn a_client_avoids_the_host_that_has_failed_for_another_one() {
     let [failing, working] = [(); 2].map(|()| Server::start(None));
     failing.state().faults.extend(vec![Fault::Says(answer(503, "", "")); 10]);

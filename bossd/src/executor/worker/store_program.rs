@@ -7,19 +7,17 @@ use std::rc::Rc;
 
 use ::store::{MOST_BYTES, Place};
 use election::Span;
+use tokio::sync::watch;
 use tokio::task::spawn_local;
 
 use super::exchange::Exchange;
 use super::messages::{FromWorker, ToWorker};
-use super::orphans::end_orphans;
+use super::pause;
 use super::program::{self, Interruption, WorkerProgram};
 use super::run::{News, Work};
-use super::{MARK, pause};
 use crate::account::Account;
 use crate::config::{self, Config};
-use crate::executor::environs::Environs;
 use crate::executor::runner::tree::Spared;
-use crate::executor::runner::tree::orphans::orphans;
 use crate::ipc::store::{ProgramCall, ProgramOutput, ProgramVerb};
 use crate::program_store::Caller;
 
@@ -50,6 +48,8 @@ pub(crate) struct StoreProgram {
     spared: Spared,
     present: Option<Rc<Configured>>,
     running: Rc<RefCell<BTreeSet<usize>>>,
+    /// Each call in progress has a receiver.
+    is_stopped: watch::Sender<bool>,
 }
 
 /// What the file of this server says.
@@ -110,7 +110,12 @@ impl Caller for StoreProgram {
             ProgramVerb::Read => Vec::new(),
             ProgramVerb::Swap { text, .. } => text,
         };
-        run(&program, &self.spared, input).await
+        // It is kept until the processes have ended.
+        let mut is_stopped = self.is_stopped.subscribe();
+        if *is_stopped.borrow() {
+            return Err(program::text(Interruption::Stop));
+        }
+        run(&program, &self.spared, input, async { drop(is_stopped.changed().await) }).await
     }
 }
 
@@ -118,6 +123,12 @@ impl StoreProgram {
     /// Returns the program of an address that the operator wants to have checked.
     pub(crate) fn at(address: &str, config: &Config) -> Self {
         Self { present: Some(Configured::new(config, address)), ..Self::default() }
+    }
+
+    /// Ends all calls in progress with their processes, and refuses further ones.
+    pub(crate) async fn stop(&self) {
+        self.is_stopped.send_replace(true);
+        self.is_stopped.closed().await;
     }
 
     fn slot(&self) -> Result<CallNumber, String> {
@@ -147,13 +158,6 @@ impl StoreProgram {
     }
 }
 
-/// Kills the processes of calls that were dropped. Other children of this process stay: a shell may have
-/// started them before it ran bossd.
-pub(crate) async fn end_all_runs() {
-    let mut environs = Environs::of(MARK, &std::process::id().to_string());
-    end_orphans(&mut environs, async || orphans(&Spared::default())).await;
-}
-
 /// The program and its arguments, as in the address, and then the verb. A record that is to be created
 /// has an empty tag.
 fn argv(call: &ProgramCall) -> Result<Vec<String>, String> {
@@ -173,11 +177,14 @@ async fn run(
     program: &WorkerProgram,
     spared: &Spared,
     input: Vec<u8>,
+    stop: impl Future<Output = ()>,
 ) -> Result<ProgramOutput, String> {
     let exchange = Exchange { input, ..Exchange::default() };
     let cut = async {
-        pause(LIMIT).await;
-        Interruption::Timeout(LIMIT)
+        tokio::select! {
+            () = pause(LIMIT) => Interruption::Timeout(LIMIT),
+            () = stop => Interruption::Stop,
+        }
     };
     let run = program::run_exchange(program, spared, cut, &exchange).await;
     let (status, output) = (exchange.status.get(), exchange.output.take());
@@ -230,7 +237,7 @@ mod tests {
                 mark: ("BOSS_STORE", format!("test-{}-{number}", std::process::id())),
                 most_output: 64,
             };
-            run(&program, &Spared::default(), b"the text".to_vec()).await
+            run(&program, &Spared::default(), b"the text".to_vec(), std::future::pending()).await
         };
         let output = answer(0, "echo 7; cat").await;
         assert_eq!(output, Ok(Some(b"7\nthe text".to_vec())));
