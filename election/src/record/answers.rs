@@ -240,6 +240,26 @@ impl Proxy {
         }
     }
 
+    /// N10: a follower that distrusts the record enters a higher term, so that its leader refreshes (R1) and
+    /// writes the record. That leader may have seen no loss. Returns whether the node has changed.
+    pub(super) fn ask_for_higher_term(&self, now: Moment, node: &mut Node) -> bool {
+        let Some((life, last)) = self.broken else { return false };
+        let follows = matches!(node.standing, Mode::Follower)
+            && node.promise.runs(now)
+            && node.promise.to.as_ref().is_some_and(|(leader, _)| *leader != self.me);
+        let state = &node.hard.state;
+        let asks = follows
+            && node.hard.term <= last
+            && node.facts.disk_ok
+            && state.members.has_vote(&self.me)
+            && state.knows(&self.store, life);
+        if asks {
+            node.adopt_term(last.next());
+            node.advance(now);
+        }
+        asks
+    }
+
     /// N10: nothing rests on this life of the record any more. It has no vote, also if what was lost comes
     /// back, until it has a higher term than the `last` one that this server relied on.
     fn breaks(&mut self, life: Incarnation, last: Term, term: Term) {

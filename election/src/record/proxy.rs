@@ -258,7 +258,7 @@ impl Proxy {
         }
         self.judge(now, node);
         self.doubt_confirmation(node);
-        let told = self.tell(now, node);
+        let told = self.tell(now, node) | self.ask_for_higher_term(now, node);
         if self.may_ask(now, true) {
             self.answer_pre_vote(now, node);
         }

@@ -113,6 +113,12 @@ impl Oracle {
         }
     }
 
+    /// A store has lost a vote, so a term, an epoch or a version may come twice.
+    pub(crate) fn forget_order(&mut self) {
+        self.leaders.clear();
+        (self.last_epoch, self.committed) = Default::default();
+    }
+
     /// The hosts with live effects.
     pub(crate) fn effects(&self) -> Vec<(HostId, Epoch)> {
         self.live.iter().map(|(host, live)| (*host, live.epoch)).collect()

@@ -4,7 +4,7 @@
 //! with `store hashes` equal contents have equal tags. `expect store promise=alpha writes<=3` looks at the
 //! promise in the record and at the writes since the last `mark`. `run until store written` waits for one.
 //! `store reload HOST` is a reload of that host. `expect store usable=alpha unusable=beta` says which hosts
-//! count on the vote of the record.
+//! count on the vote of the record. After `store excused`, the terms that a restore has lost may come again.
 //!
 //! Until `store back`, `store mute HOST` loses the answers to that host, `store reads HOST` fails its writes,
 //! and `store hold HOST` keeps them on their way. `store land` carries out those that were kept.
@@ -65,7 +65,7 @@ impl Stage {
             }
             _ => None,
         };
-        let World { cluster, requests, .. } = self.world()?;
+        let World { cluster, requests, oracle, .. } = self.world()?;
         if let (["reload", _], Some(host)) = (words, host) {
             let now = cluster.clock(host);
             let proxy = cluster.hosts[host].elector.as_mut().and_then(|it| it.proxy.as_mut());
@@ -91,6 +91,7 @@ impl Stage {
                     store.answer(&order);
                 }
             }
+            ["excused"] => oracle.forget_order(),
             ["hashes"] => store.breaks.tags_are_hashes = true,
             ["delete"] => store.delete(),
             [_] if value(words, "slow").is_some() => {
