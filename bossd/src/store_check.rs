@@ -9,7 +9,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use election::{Profile, Span, Timing};
-use store::check::{Figures, Unfit, check};
+use store::check::{Figures, Unfit, WRITERS, check};
 use store::{Client, Credentials, Kind, Place, Store};
 use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{SignalKind, signal};
@@ -223,6 +223,16 @@ impl CheckedStore {
             "can be a witness",
             &format!("{yes}: of 32 writers at the same time one won, 20 times"),
         );
+        if figures.racers < WRITERS / 2 {
+            let racers = figures.racers;
+            line(
+                "warning",
+                &format!(
+                    "only {racers} of them got a clear answer on average, so the race shows less: does \
+                     the store limit connections or writes?"
+                ),
+            );
+        }
         let (typical, longest) = (span(figures.typical), span(figures.longest));
         line("answers", &format!("{typical} typically, {longest} at most"));
         let profile = self.timing.profile.name();
@@ -370,9 +380,10 @@ mod tests {
             [(50, sysexits::OK, "yes:"), (1_100, sysexits::UNFIT, "only with another timing:")]
         {
             let typical = Duration::from_millis(ms);
-            let figures = Figures { typical, longest: Duration::from_millis(1_400) };
+            let figures = Figures { typical, longest: Duration::from_millis(1_400), racers: 5 };
             let findings = Findings { used_by: None, figures };
             let report = subject.report(&findings);
+            assert!(report.contains("only 5 of them"), "{report}");
             assert_eq!(subject.exit_status(&findings), status, "{report}");
             assert!(report.contains(verdict) && report.contains("lease = \"3s\""), "{report}");
         }

@@ -17,7 +17,7 @@ mod tests;
 
 /// How many writes are timed.
 const WRITES: usize = 10;
-const WRITERS: usize = 32;
+pub const WRITERS: usize = 32;
 const RACES: usize = 20;
 /// Some stores accept one write a second, so that a race can end without a winner.
 const MOST_RACES: usize = 3 * RACES;
@@ -30,11 +30,13 @@ pub const REFUSES_CONDITION: &str = "it refuses a write for its condition, altho
     not changed. Does a proxy change the ETags? If it is a program, that must be allowed to write, and \
     must not exit with 1 after an error";
 
-/// The time that writes took.
+/// The time that writes took, and how hard the races were.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Figures {
     pub typical: Duration,
     pub longest: Duration,
+    /// How many writers of a race got a clear answer, on average. The others may not have taken part.
+    pub racers: usize,
 }
 
 /// Why a store cannot be used.
@@ -89,7 +91,7 @@ impl Unfit {
 /// Checks a store. This takes some seconds, and up to a minute if the store accepts one write a
 /// second. Must be called in a [`LocalSet`](tokio::task::LocalSet).
 pub async fn check<S: Store + 'static>(store: Rc<S>) -> Result<Figures, Unfit> {
-    let mut check = Check { store, texts: Texts::new(), times: Vec::new() };
+    let mut check = Check { store, texts: Texts::new(), times: Vec::new(), racers: Vec::new() };
     let first = check.begin().await?;
     check.must_refuse(None).await?;
     let tag = check.write_often(first.clone()).await?;
@@ -102,6 +104,8 @@ struct Check<S> {
     store: Rc<S>,
     texts: Texts,
     times: Vec<Duration>,
+    /// For each race, the number of clear answers.
+    racers: Vec<usize>,
 }
 
 impl<S: Store + 'static> Check<S> {
@@ -233,13 +237,15 @@ impl<S: Store + 'static> Check<S> {
         for writer in writers {
             results.push(writer.await.expect("a writer does not panic"));
         }
+        self.racers.push(results.iter().flatten().count());
         judge(tag, &texts, &results, self.read().await?)
     }
 
     fn figures(mut self) -> Figures {
         self.times.sort_unstable();
         let longest = self.times.last().copied().unwrap_or_default();
-        Figures { typical: self.times[self.times.len() / 2], longest }
+        let racers = self.racers.iter().sum::<usize>() / self.racers.len();
+        Figures { typical: self.times[self.times.len() / 2], longest, racers }
     }
 }
 

@@ -73,7 +73,9 @@ async fn check_with(fault: Fault) -> Option<Unfit> {
 
 #[tokio::test]
 async fn a_store_that_keeps_its_word_is_fit() {
-    assert_eq!(check_with(Fault::None).await, None);
+    let memory = Memory { fault: Fault::None, object: RefCell::default(), writes: Cell::default() };
+    let figures = LocalSet::new().run_until(check(Rc::new(memory))).await;
+    assert_eq!(figures.map(|figures| figures.racers), Ok(32));
 }
 
 #[tokio::test]

@@ -239,6 +239,14 @@ impl Postgres {
         output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
     }
 
+    /// Lets the example read the record, and returns its exit status.
+    fn read(&self) -> Option<i32> {
+        let mut command = Command::new(&self.example);
+        let mut process =
+            command.args(["web", "read"]).stdout(Stdio::null()).spawn().expect("it can be run");
+        until("the end of the example", || process.try_wait().expect("our own child")).code()
+    }
+
     /// Lets the example replace the record, and returns its exit status.
     fn swap(&self, version: &str, content: &str) -> Option<i32> {
         let input = self.running.path().join("input");
@@ -300,9 +308,18 @@ fn postgresql_gets_only_durable_writes_with_a_content() {
     assert_eq!(postgres.swap("1", "other"), Some(0));
 }
 
+/// A standby is such a database.
+#[test]
+fn a_postgresql_that_cannot_write_is_not_read() {
+    let Some(postgres) = start_postgres() else { return };
+    assert_eq!((postgres.swap("", "text"), postgres.read()), (Some(0), Some(0)));
+    postgres.ask("ALTER ROLE boss SET default_transaction_read_only = on").expect("valid SQL");
+    assert_eq!(postgres.read(), Some(2));
+}
+
 /// bossd kills a program that waits, but its session in the database would go on waiting.
 #[test]
-fn a_write_to_postgresql_does_not_wait_for_ever_behind_another() {
+fn a_request_to_postgresql_does_not_wait_for_ever_behind_a_lock() {
     let Some(postgres) = start_postgres() else { return };
     assert_eq!(postgres.swap("", "text"), Some(0));
     let mut command = Command::new(&postgres.psql);
@@ -314,6 +331,8 @@ fn a_write_to_postgresql_does_not_wait_for_ever_behind_another() {
         postgres.ask("SELECT FROM boss_record FOR UPDATE NOWAIT").is_none().then_some(())
     });
     assert_eq!(postgres.swap("1", "other"), Some(2));
+    writeln!(sql, "LOCK boss_record;").expect("it reads");
+    until("a read that gives up", || (postgres.read() == Some(2)).then_some(()));
     drop(sql);
     holder.wait().expect("our own child");
     assert_eq!(postgres.swap("1", "other"), Some(0));
