@@ -134,7 +134,7 @@ impl CheckedStore {
         LocalSet::new().block_on(&runtime, self.check_both(record, beside, tries))
     }
 
-    /// Runs the program as the worker does, and leaves none of its processes.
+    /// Runs the program as the worker does. A signal ends its runs as a timeout does.
     fn try_out_program(&self, runtime: &Runtime, suffix: String) -> Result<Findings, String> {
         become_subreaper().map_err(|error| error.to_string())?;
         let (address, caller) = (&self.address, &self.program);

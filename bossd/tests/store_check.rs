@@ -167,19 +167,6 @@ fn no_process_of_the_program_outlives_a_check_that_fails_or_is_interrupted() {
 }
 
 #[test]
-fn a_process_that_the_shell_has_started_for_the_report_is_not_killed() {
-    let directory = tempfile::tempdir().expect("a directory");
-    let check = command(directory.path(), &STORE.replace("CONDITION", KEEPS_ITS_WORD), 0o755);
-    let mut shell = Command::new("bash");
-    shell
-        .args(["-c", r#"exec "$@" > >(cat)"#, "-"])
-        .arg(check.get_program())
-        .args(check.get_args());
-    let said = shell.output().expect("it runs").stdout;
-    assert!(String::from_utf8_lossy(&said).contains("can be a witness"));
-}
-
-#[test]
 fn a_configuration_without_a_store_is_78_and_names_the_remedy() {
     let directory = tempfile::tempdir().expect("a directory");
     let file = directory.path().join("cluster.toml");

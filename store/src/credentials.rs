@@ -145,9 +145,9 @@ fn entry<'a>(
     }
     let Some((name, value)) = line.split_once('=').map(|(name, value)| (name.trim(), value.trim()))
     else {
-        return Err(
-            "this is not `name = value`, nor a part of a block -----BEGIN: remove it".to_owned()
-        );
+        return Err("this is not `name = value`: correct it, or remove it if it is text around a \
+                    certificate"
+            .to_owned());
     };
     // The variables of the AWS tools have the same names in capitals.
     let Some(known) = names.iter().find(|known| known.eq_ignore_ascii_case(name)) else {

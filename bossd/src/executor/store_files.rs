@@ -69,8 +69,8 @@ pub fn check(config: &Config) -> Result<(), String> {
     }
 }
 
-/// The part of [`check`] that is cheap enough to repeat every few seconds: the credentials, the
-/// own authorities and the program. It is for the store that the cluster has now, which a command may have changed.
+/// The part of [`check`] that is cheap enough to repeat every few seconds: the credentials, `[store] ca` and
+/// the program. It is for the store that the cluster has now, which a command may have changed.
 pub fn check_again(config: &Config) -> Result<(), String> {
     let Some(section) = config.store.as_ref().filter(|_| config.may_be_boss()) else {
         return Ok(());

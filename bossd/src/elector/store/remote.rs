@@ -16,7 +16,8 @@ use crate::elector::look_ups::LookUps;
 
 /// How long the addresses of a store are used before they are looked up again.
 const FRESH: Span = Span::from_secs(60);
-/// The same while requests fail or are slow: the store may have another address.
+/// The same while requests fail or are slow: the store may have another address. [`LookUps`] keeps an
+/// answer for some seconds more.
 const WHILE_IN_TROUBLE: Span = Span::from_secs(1);
 /// The client sends a request again soon after this time, then to the new address.
 const SLOW: Duration = Duration::from_millis(200);
