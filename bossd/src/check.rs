@@ -82,8 +82,11 @@ pub fn run(path: &Path, how: &Checking) -> u8 {
     wrong.extend(own_addresses::taken(&config));
     if !how.elsewhere {
         wrong.extend(network::check(&config));
-        let store = store_files::check(&config).and_then(|()| store_files::check_again(&config));
-        wrong.extend(store.err());
+        let store = store_files::check(&config);
+        if let Ok(Some(warning)) = &store {
+            let _ = writeln!(text, "\nwarning\n  {warning}");
+        }
+        wrong.extend(store.and_then(|_| store_files::check_again(&config)).err());
     }
     if let Some(processes) = processes.filter(|_| config.may_be_boss()) {
         let fence = config.cluster.state.timing.fence;

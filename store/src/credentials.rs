@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use data_encoding::BASE64;
 
+use crate::Expiry;
 use crate::place::Kind;
 use crate::tls::ClientCertificate;
 
@@ -62,6 +63,16 @@ impl Credentials {
         let is_enough = certificate.is_some() && matches!(kind, Kind::Etcd | Kind::S3);
         let secret = (!is_enough || !values.0.is_empty()).then(|| secret(values)).transpose()?;
         Ok(Self { secret, certificate })
+    }
+
+    /// Returns the first end that they state.
+    pub fn expiry(&self) -> Option<Expiry> {
+        let of_signature = match &self.secret {
+            Some(Secret::AccessSignature(query)) => Expiry::of_signature(query),
+            _ => None,
+        };
+        let of_certificate = self.certificate.as_ref().and_then(|certificate| certificate.expiry);
+        of_signature.into_iter().chain(of_certificate).min_by_key(Expiry::until_s)
     }
 }
 

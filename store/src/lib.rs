@@ -18,6 +18,7 @@ mod client;
 mod connection;
 mod credentials;
 mod etcd;
+mod expiry;
 mod gcs;
 mod message;
 mod place;
@@ -31,6 +32,7 @@ use std::future::Future;
 
 pub use client::Client;
 pub use credentials::Credentials;
+pub use expiry::Expiry;
 pub use place::{Kind, Place};
 pub use tls::check_authorities;
 

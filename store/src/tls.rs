@@ -4,7 +4,6 @@
 use std::io;
 use std::sync::Arc;
 
-use jiff::Timestamp;
 use rustls::crypto::ring::default_provider;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{AlertDescription, CertificateError, ClientConfig, RootCertStore};
@@ -12,6 +11,8 @@ use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use tokio_rustls::TlsConnector;
 use x509_parser::parse_x509_certificate;
+
+use crate::Expiry;
 
 /// How to encrypt, and the name that the certificate must have.
 #[derive(Clone)]
@@ -23,7 +24,10 @@ pub(crate) struct Tls {
 
 /// The certificate that this client shows, with its key.
 #[derive(Clone)]
-pub(crate) struct ClientCertificate(Arc<CertifiedKey>);
+pub(crate) struct ClientCertificate {
+    key: Arc<CertifiedKey>,
+    pub(crate) expiry: Option<Expiry>,
+}
 
 impl ClientCertificate {
     /// Reads the certificate, those of the authorities above it, and the key. No error shows the key.
@@ -41,14 +45,12 @@ impl ClientCertificate {
         if !keys.is_empty() {
             return Err("there are two keys: remove the old key and its certificates".to_owned());
         }
-        // A store goes on with its connections and sessions, and may refuse only in a failover.
-        if let Ok((_, own)) = parse_x509_certificate(own)
-            && own.validity().not_after.timestamp() < Timestamp::now().as_second()
-        {
-            return Err("the client certificate has expired: replace it".to_owned());
-        }
+        let expiry = parse_x509_certificate(own).ok().and_then(|(_, own)| {
+            let validity = own.validity();
+            Expiry::of_certificate(validity.not_before.timestamp(), validity.not_after.timestamp())
+        });
         match CertifiedKey::from_der(chain, key, &default_provider()) {
-            Ok(certified) => Ok(Self(Arc::new(certified))),
+            Ok(certified) => Ok(Self { key: Arc::new(certified), expiry }),
             Err(rustls::Error::InconsistentKeys(_)) => {
                 Err("the key is not that of the first certificate: put the client certificate \
                      before those of its authorities"
@@ -74,7 +76,9 @@ impl Tls {
             .with_root_certificates(authorities(ca_pem)?);
         let has_certificate = own.is_some();
         let mut config = match own {
-            Some(own) => config.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(own.0))),
+            Some(own) => {
+                config.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(own.key)))
+            }
             None => config.with_no_client_auth(),
         };
         config.alpn_protocols = vec![b"http/1.1".to_vec()];

@@ -10,6 +10,7 @@ use store::{Client, Credentials, Kind, Place};
 
 use super::tls_files::read_file;
 use crate::account::Account;
+use crate::clock;
 use crate::config::{self, Attach, Config, StoreConfig};
 use crate::hooks::{access, startable};
 use crate::ipc::store::StoreFiles;
@@ -33,40 +34,68 @@ pub(super) fn for_reload(
 ) -> Result<StoreFiles, String> {
     let files = for_elector(config)?;
     check_authorities(config)?;
-    let fit = |text: &String| {
-        let kinds = [Kind::S3, Kind::Azure, Kind::Google, Kind::Etcd];
-        kinds.into_iter().any(|kind| Credentials::parse(text, kind).is_ok())
-    };
-    if files.credentials.as_ref().is_none_or(fit) {
+    let Some(text) = &files.credentials else { return Ok(files) };
+    let in_use = in_use.and_then(|in_use| in_use.credentials.as_deref());
+    if let Some(found) = of_any_kind(text) {
+        // Credentials in use that have expired must not hold up other changes.
+        if in_use != Some(text) {
+            expiry_warning(config, Some(&found))?;
+        }
         return Ok(files);
     }
     if let Some(place) = config::store_of(config).and_then(|address| Place::parse(address).ok()) {
         return credentials(config, &files, &place).map(|_| files);
     }
     // An operator may have added a store since the start. If that is a program, it reads its own.
-    if !in_use.and_then(|in_use| in_use.credentials.as_ref()).is_some_and(fit) {
+    if in_use.and_then(of_any_kind).is_none() {
         return Ok(files);
     }
-    let file = config.store.as_ref().and_then(|section| section.credentials.as_deref());
     Err(format!(
         "{}: no kind of store can use these credentials; see \"Addresses and credentials\" in \
          boss-witness(7)",
-        file.unwrap_or(Path::new("[store] credentials")).display()
+        credentials_file(config).display()
     ))
 }
 
+fn of_any_kind(text: &str) -> Option<Credentials> {
+    let kinds = [Kind::S3, Kind::Azure, Kind::Google, Kind::Etcd];
+    kinds.into_iter().find_map(|kind| Credentials::parse(text, kind).ok())
+}
+
+fn credentials_file(config: &Config) -> &Path {
+    let file = config.store.as_ref().and_then(|section| section.credentials.as_deref());
+    file.unwrap_or(Path::new("[store] credentials"))
+}
+
+/// Returns a warning if the credentials expire soon, and an error if they have expired. A start does not
+/// judge so, because the clock may not be set yet.
+pub fn expiry_warning(
+    config: &Config,
+    credentials: Option<&Credentials>,
+) -> Result<Option<String>, String> {
+    let (expiry, now_s) = (credentials.and_then(Credentials::expiry), clock::wall_s());
+    let Some(warning) = expiry.and_then(|expiry| expiry.warning(now_s)) else { return Ok(None) };
+    let text = format!("{}: {warning}: replace it", credentials_file(config).display());
+    if expiry.is_some_and(|expiry| expiry.is_over(now_s)) { Err(text) } else { Ok(Some(text)) }
+}
+
 /// Returns what would keep this server from using the store of its cluster.toml, as far as its own files
-/// tell. The daemon does not judge so, because the cluster may have another store by now.
-pub fn check(config: &Config) -> Result<(), String> {
+/// tell. The daemon does not judge so, because the cluster may have another store by now. The result is a
+/// warning.
+pub fn check(config: &Config) -> Result<Option<String>, String> {
     let files = for_elector(config)?;
     let address = config::store_of(config).filter(|_| config.node.attach != Attach::Follows);
-    let Some(place) = address.and_then(|address| Place::parse(address).ok()) else { return Ok(()) };
-    check_client(&place, credentials(config, &files, &place)?, &files)?;
+    let Some(place) = address.and_then(|address| Place::parse(address).ok()) else {
+        return Ok(None);
+    };
+    let credentials = credentials(config, &files, &place)?;
+    let warning = expiry_warning(config, credentials.as_ref())?;
+    check_client(&place, credentials, &files)?;
     let user = config.store.as_ref().and_then(|section| section.user.as_ref());
-    match (place.program().and_then(|argv| argv.first()), user) {
-        (Some(path), Some(user)) => check_user(Path::new(path), user),
-        _ => Ok(()),
+    if let (Some(path), Some(user)) = (place.program().and_then(|argv| argv.first()), user) {
+        check_user(Path::new(path), user)?;
     }
+    Ok(warning)
 }
 
 /// The part of [`check`] that is cheap enough to repeat every few seconds: the credentials, `[store] ca` and
@@ -140,10 +169,8 @@ pub fn credentials(
     place: &Place,
 ) -> Result<Option<Credentials>, String> {
     let text = files.credentials.as_deref().filter(|_| place.program().is_none());
-    text.map(|text| Credentials::parse(text, place.kind())).transpose().map_err(|why| {
-        let file = config.store.as_ref().and_then(|section| section.credentials.as_ref());
-        file.map_or_else(|| why.clone(), |file| format!("{}: {why}", file.display()))
-    })
+    let parsed = text.map(|text| Credentials::parse(text, place.kind())).transpose();
+    parsed.map_err(|why| format!("{}: {why}", credentials_file(config).display()))
 }
 
 /// Reads what is needed for a store, or returns what is wrong, with the remedy.
@@ -292,11 +319,11 @@ mod tests {
         }
         let why = check(&config("run:/nowhere/store web", "")).expect_err("it is missing");
         assert!(why.starts_with("/nowhere/store, the program of the store: "), "{why}");
-        assert_eq!(check(&config("run:/bin/sh web", "")), Ok(()));
+        assert_eq!(check(&config("run:/bin/sh web", "")), Ok(None));
         let as_user = |program: &str, user: &str| {
             check(&config(&format!("run:{program} web"), &format!("[store]\nuser = \"{user}\"")))
         };
-        assert_eq!(as_user("/bin/sh", "nobody"), Ok(()));
+        assert_eq!(as_user("/bin/sh", "nobody"), Ok(None));
         assert!(as_user("/bin/sh", "ghost").is_err_and(|why| why.contains("ghost")));
         let private = directory.path().join("tie");
         fs::write(&private, "#!/bin/sh\n").expect("ours");
@@ -324,6 +351,12 @@ mod tests {
         assert!(why.contains("store.key: no kind of store"), "{why}");
         let of_a_program = for_elector(&config).expect("readable");
         assert!(for_reload(&config, Some(&of_a_program)).is_ok());
+
+        fs::write(&key, "sas = se=2020-01-01&sig=x\n").expect("ours");
+        let why = for_reload(&config, Some(&in_use)).expect_err("it has expired");
+        assert!(why.contains("store.key: the shared access signature expired at 2020-"), "{why}");
+        let expired_in_use = for_elector(&config).expect("a start accepts it");
+        assert!(for_reload(&config, Some(&expired_in_use)).is_ok());
     }
 
     #[test]

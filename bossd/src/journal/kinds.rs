@@ -246,6 +246,8 @@ kinds! {
     STORE_LOST = "9691899e88c048c9b2ab000a29c3f117";
     /// This node can use the record in the store again.
     STORE_BACK = "1ccf41e602e54eafaefd3aef9082ba88";
+    /// The credentials for the store expire soon, or have expired.
+    STORE_CREDENTIALS_END = "069efcd8eb214cd3b055d820ee948696";
     /// The store cannot be a witness.
     STORE_UNFIT = "c6f9774f0a6348e39956c4a630c9f650";
     /// The store has lost a promise or a write.

@@ -33,6 +33,12 @@ pub struct StoreStatus {
     /// The node that answers leads, and the promise counts as a vote for it.
     #[serde(default)]
     pub in_use: bool,
+    /// When the credentials of the node that answers expire, in seconds since 1970, if they state it.
+    #[serde(default)]
+    pub credentials_end_s: Option<i64>,
+    /// Says so if that is soon or past.
+    #[serde(default)]
+    pub credentials_warning: Option<String>,
 }
 
 /// The record votes for no other node until the promise is over.

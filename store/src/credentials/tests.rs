@@ -114,15 +114,27 @@ fn a_client_certificate_stands_alone_or_beside_the_values() {
 }
 
 #[test]
+fn credentials_end_with_their_certificate_or_their_signature() {
+    let (mut params, key) =
+        (rcgen::CertificateParams::default(), rcgen::KeyPair::generate().unwrap());
+    params.not_after = rcgen::date_time_ymd(2020, 1, 1);
+    let pem = params.self_signed(&key).unwrap().pem() + &key.serialize_pem();
+    for (text, end) in [
+        (format!("sas = se=2030-01-01&sig=x\n{pem}"), Some(1_577_836_800)),
+        (format!("sas = se=2019-12-31&sig=x\n{pem}"), Some(1_577_750_400)),
+        ("account-key = AAAA".to_owned(), None),
+    ] {
+        let expiry = Credentials::parse(&text, Kind::Azure).unwrap().expiry();
+        assert_eq!(expiry.map(|it| it.until_s()), end, "{text}");
+    }
+}
+
+#[test]
 fn a_client_certificate_that_cannot_be_used_gets_the_remedy_and_its_key_is_not_shown() {
     let ((certificate, key), (other, _)) = (client_certificate(), client_certificate());
-    let mut params = rcgen::CertificateParams::default();
-    params.not_after = rcgen::date_time_ymd(2020, 1, 1);
-    let expired = params.self_signed(&rcgen::KeyPair::from_pem(&key).unwrap()).unwrap().pem();
     let secret = key.lines().nth(1).unwrap();
     for (text, why) in [
         (certificate.clone(), "has no key"),
-        (format!("{expired}{key}"), "has expired"),
         (format!("{certificate}{key}").repeat(2), "two keys"),
         (key.replace(secret, &format!("Proc-Type: 4,ENCRYPTED\n{secret}")), "passphrase"),
         (key.clone(), "has no client certificate"),

@@ -118,6 +118,9 @@ fn store(out: &mut Text, status: &Status) {
     out.one(Gauge, "boss_store_answer_seconds", help, seconds(store.took_ms));
     let help = "The time since the last answer of the store.";
     out.one(Gauge, "boss_store_answer_age_seconds", help, seconds(store.answered_ms));
+    let help = "When the credentials for the store expire, in seconds since 1970.";
+    let end = store.credentials_end_s.map(|end| end as f64);
+    out.one(Gauge, "boss_store_credentials_expiry_timestamp_seconds", help, end);
 }
 
 fn roles(out: &mut Text, view: &View<'_>) {
@@ -214,6 +217,7 @@ mod tests {
         assert!(!rendered(&status, |_| (), Format::Text).contains("boss_store"));
         let (took_ms, answered_ms) = (Some(41), Some(180_000));
         let store = StoreStatus { took_ms, answered_ms, in_use: true, ..StoreStatus::default() };
+        let store = StoreStatus { credentials_end_s: Some(1_850_000_000), ..store };
         (status.members[2].store, status.members[2].connected) = (Some(store), true);
         let text = rendered(&status, |_| (), Format::Text);
         let own = text.split_inclusive('\n').filter(|line| line.contains("boss_store_"));

@@ -1,13 +1,15 @@
-//! Logs when this server can no longer use the record in the store, and when it can again.
+//! Logs when this server can no longer use the record in the store, and when it can again. The end of
+//! its credentials is logged once a day.
 
 use election::{Moment, NodeId, Span};
 use tracing::{error, info, warn};
 
-use crate::elector::view::store_status::{MISSING, StoreFacts};
+use crate::elector::view::store_status::{MISSING, REPLACE, StoreFacts};
 use crate::journal;
 
 /// A failed request is repeated several times within this time.
 const PATIENCE: Span = Span::from_secs(3);
+const DAY: Span = Span::from_secs(24 * 60 * 60);
 
 /// What was logged.
 #[derive(Default)]
@@ -17,6 +19,8 @@ pub(super) struct LoggedState {
     is_lost: bool,
     unfit: Option<String>,
     has_broken: bool,
+    /// The last warning about the credentials, with its time.
+    credentials: Option<(String, Moment)>,
 }
 
 #[derive(Debug, PartialEq, Eq)]
@@ -40,6 +44,12 @@ impl LoggedState {
             );
         }
         self.has_broken = view.broke_its_word;
+        if let Some(warning) = self.due(now, facts.credentials_warning.as_deref()) {
+            warn!(
+                message_id = journal::STORE_CREDENTIALS_END,
+                "this server needs new credentials for {store}, because {warning}: {REPLACE}"
+            );
+        }
         let trouble = view.trouble.as_deref().or(facts.is_missing.then_some(MISSING));
         match (self.look(now, trouble.is_some()), trouble) {
             (Some(Change::Lost), Some(why)) => {
@@ -53,6 +63,16 @@ impl LoggedState {
             }
             _ => {}
         }
+    }
+
+    /// Returns the warning about the credentials if it is new, or was last logged a day ago.
+    fn due<'w>(&mut self, now: Moment, warning: Option<&'w str>) -> Option<&'w str> {
+        self.credentials.take_if(|(logged, at)| {
+            warning != Some(logged.as_str()) || at.plus(DAY).over_when_either(now)
+        });
+        let due = warning.filter(|_| self.credentials.is_none())?;
+        self.credentials = Some((due.to_owned(), now));
+        Some(due)
     }
 
     fn look(&mut self, now: Moment, has_trouble: bool) -> Option<Change> {
@@ -70,6 +90,23 @@ impl LoggedState {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_end_of_the_credentials_is_logged_once_a_day_and_when_it_has_come() {
+        let mut told = LoggedState::default();
+        for (hours, warning, is_logged) in [
+            (0, None, false),
+            (1, Some("expires"), true),
+            (24, Some("expires"), false),
+            (25, Some("expires"), true),
+            (26, Some("expired"), true),
+            (27, None, false),
+            (28, Some("expired"), true),
+        ] {
+            let now = Moment::default().plus(Span::from_secs(hours * 3_600));
+            assert_eq!(told.due(now, warning).is_some(), is_logged, "{hours}");
+        }
+    }
 
     #[test]
     fn only_a_lasting_trouble_is_logged_once_and_so_is_its_end() {

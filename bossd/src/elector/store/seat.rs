@@ -1,5 +1,6 @@
 //! What this server has for one member that is a store. Another address or name gets a new seat.
 
+use ::store::Expiry;
 use election::{Moment, Node, NodeId, Proxy, StoreAnswer, StoreView};
 use tracing::info;
 
@@ -28,6 +29,8 @@ pub(super) struct Seat {
     pub(super) issuer: Option<AuthorityId>,
     /// Since when each report has had a trouble, in seconds since 1970.
     failing_since_s: Option<u64>,
+    /// The end of the credentials in use.
+    expiry: Option<Expiry>,
     told: LoggedState,
 }
 
@@ -45,6 +48,7 @@ impl Seat {
             rival: Rival::Unread,
             issuer: None,
             failing_since_s: None,
+            expiry: None,
             told: LoggedState::default(),
         }
     }
@@ -76,6 +80,7 @@ impl Seat {
                     proxy.handle_answer(now, node, id, answer);
                 }
             }
+            StoreResult::Opened(expiry) => self.expiry = expiry,
             StoreResult::Recalled(verdict) => {
                 if verdict.is_some() {
                     self.trial.ask();
@@ -155,6 +160,8 @@ impl Seat {
             failing_since_s,
             checked_s,
             typical,
+            credentials_end_s: self.expiry.map(|expiry| expiry.until_s()),
+            credentials_warning: self.expiry.and_then(|expiry| expiry.warning(clock::wall_s())),
         };
         self.told.tell(now, &self.store, &facts);
         if self.proxy.is_none() && facts.unfit.is_none() && facts.view.trouble.is_none() {

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use ::store::{Client, Credentials, Failure, Object, Place, Store, Swap};
+use ::store::{Client, Credentials, Expiry, Failure, Object, Place, Store, Swap};
 use election::{ClusterState, StoreAnswer, StoreOrder, StoreRequest, Tag};
 use tokio::sync::mpsc::{self, UnboundedReceiver, UnboundedSender};
 use tokio::task::{LocalSet, spawn_blocking, spawn_local};
@@ -56,6 +56,19 @@ pub(super) struct StoreAccess {
     pub(super) check: String,
 }
 
+impl StoreAccess {
+    /// Parses the credentials for a store at `place`.
+    fn credentials(&self, place: &Place) -> Result<Option<Credentials>, String> {
+        let text = self.files.as_ref().map_err(Clone::clone)?.credentials.as_deref();
+        let credentials = text.map(|text| Credentials::parse(text, place.kind()));
+        credentials.transpose().map_err(|why| format!("[store] credentials: {why}"))
+    }
+
+    fn expiry(&self) -> Option<Expiry> {
+        self.credentials(&Place::parse(&self.text.place).ok()?).ok()??.expiry()
+    }
+}
+
 /// What the thread tells the driver.
 pub(in crate::elector) struct StoreNews {
     pub(super) seat: u64,
@@ -65,6 +78,8 @@ pub(in crate::elector) struct StoreNews {
 pub(super) enum StoreResult {
     /// The answer to the request with this id.
     Answer(u64, StoreAnswer, Origin),
+    /// Other credentials are in use, which state this end.
+    Opened(Option<Expiry>),
     Recalled(Option<FitnessResult>),
     /// The end of a check.
     Checked(Result<FitnessResult, NoVerdict>),
@@ -120,6 +135,8 @@ async fn serve(
     while let Some(order) = orders.recv().await {
         let work = match order {
             ToStore::Open(access) => {
+                let what = StoreResult::Opened(access.expiry());
+                let _ = news.send(StoreNews { seat: access.seat, what });
                 present = Some(Rc::new(OpenRecord::new(*access, helpers)));
                 continue;
             }
@@ -271,10 +288,7 @@ impl StoreObject {
             }));
         }
         let files = access.files.as_ref().map_err(Clone::clone)?;
-        let credentials = files.credentials.as_deref();
-        let credentials = credentials.map(|text| Credentials::parse(text, place.kind()));
-        let credentials =
-            credentials.transpose().map_err(|why| format!("[store] credentials: {why}"))?;
+        let credentials = access.credentials(&place)?;
         let place = beside.map_or_else(|| place.clone(), |suffix| place.beside(suffix));
         let host = place.host().to_owned();
         let client = Client::new(place, credentials, &files.ca_pem)?;

@@ -11,6 +11,10 @@ const ANSWERS_WITHIN: Span = Span::from_secs(310);
 pub const MISSING: &str = "its record is missing: was it deleted? The boss makes a new one when both \
                            servers have been connected for some seconds";
 
+/// The remedy for credentials that expire.
+pub const REPLACE: &str = "put a new one into the file of [store] credentials, and run `bossctl \
+                           reload` (or restart bossd, if that is a credential of the unit)";
+
 /// What the driver knows of the record, when a picture is painted.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct StoreFacts {
@@ -28,6 +32,10 @@ pub struct StoreFacts {
     pub checked_s: Option<u64>,
     /// How long a write usually took then.
     pub typical: Option<Span>,
+    /// When the credentials in use expire, in seconds since 1970, if they state it.
+    pub credentials_end_s: Option<i64>,
+    /// Says so if that is soon or past.
+    pub credentials_warning: Option<String>,
 }
 
 /// M7: whether the store has a record that this server cannot use, but another one perhaps.
@@ -81,6 +89,8 @@ pub(super) fn complete(member: &mut Member, facts: Option<&StoreFacts>, snapshot
         failing_since_s,
         checked_s,
         typical,
+        credentials_end_s,
+        credentials_warning,
         rival: _,
     }) = facts
     else {
@@ -128,6 +138,8 @@ pub(super) fn complete(member: &mut Member, facts: Option<&StoreFacts>, snapshot
             left_ms: most.as_millis().saturating_sub(renewed.as_millis()),
         }),
         in_use: view.leads_by_it,
+        credentials_end_s: *credentials_end_s,
+        credentials_warning: credentials_warning.clone(),
     });
 }
 
@@ -183,16 +195,7 @@ mod tests {
             longest: Span::from_millis(60),
             ..StoreView::default()
         };
-        StoreFacts {
-            rival: Rival::None,
-            view,
-            unfit: None,
-            cannot_write: false,
-            is_missing: false,
-            failing_since_s: None,
-            checked_s: Some(1_790_000_000),
-            typical: None,
-        }
+        StoreFacts { view, checked_s: Some(1_790_000_000), ..StoreFacts::default() }
     }
 
     fn store(status: &Status) -> &Member {

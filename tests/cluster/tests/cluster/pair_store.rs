@@ -5,6 +5,7 @@ use std::{fs, io};
 
 use bossctl::ca;
 use control::model::Status;
+use harness::certificate::issue_between;
 use harness::store::{Mood, READER, RECORD_READER, StoreServer, TIE};
 use harness::{Bed, until};
 
@@ -37,6 +38,40 @@ fn credentials_that_would_prevent_a_failover_are_noticed_at_once() {
     with_credentials(&bed, &keys);
     assert!(reload(&bed, follower).taken);
     all_say(&mut bed, "that it cannot even try a write", has_alarm);
+}
+
+#[test]
+fn a_client_certificate_is_named_before_it_expires_and_refused_afterwards() {
+    const DAY: i64 = 86_400;
+    let (_store, mut bed, boss) = start();
+    let follower = 1 - boss.index;
+    let install = |bed: &Bed, until| {
+        issue_between(&bed.dir().join("ca"), "client", -365 * DAY, until, bed.dir());
+        let read = |name| fs::read_to_string(bed.dir().join(name)).expect("issued");
+        with_credentials(bed, &["node.crt", "node.key"].map(read).concat());
+    };
+    install(&bed, -DAY);
+    let (code, said) = ctl(&bed, follower, &["reload", "--wait"]);
+    assert!(
+        code == Some(1) && said.contains("store.key: the client certificate expired"),
+        "{said}"
+    );
+    assert!(bed.check(follower).is_err_and(|why| why.to_string().contains("certificate expired")));
+
+    let warning = "the client certificate expires at 2";
+    install(&bed, 3 * DAY);
+    assert!(bed.check(follower).expect("it is still valid").contains(warning));
+    assert!(reload(&bed, follower).taken);
+    let alarm =
+        format!("{} needs new credentials for {TIE}, because {warning}", bed.node(follower).name);
+    let has_alarm = |status: &Status| status.posture.reasons.iter().any(|it| it.contains(&alarm));
+    all_say(&mut bed, "that the certificate expires", has_alarm);
+    let log = bed.node(follower).log();
+    until("a line in the log", || fs::read_to_string(&log).ok()?.contains(warning).then_some(()));
+
+    install(&bed, 300 * DAY);
+    assert!(reload(&bed, follower).taken);
+    all_say(&mut bed, "that it was replaced", |status| !has_alarm(status));
 }
 
 #[test]

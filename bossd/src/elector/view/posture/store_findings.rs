@@ -7,7 +7,7 @@ use election::Span;
 
 use crate::clock::utc;
 use crate::config::LONGEST_LEASE;
-use crate::elector::view::store_status::{lease_for, of};
+use crate::elector::view::store_status::{REPLACE, lease_for, of};
 use crate::elector::view::versions::FIRST;
 use crate::state::document::NO_SERVER;
 
@@ -32,6 +32,17 @@ pub(super) fn unusable(status: &Status) -> Option<(Level, String)> {
         .unwrap_or_default();
     let since = store.failing_since_s.map(|at| format!("since {}, ", utc(at))).unwrap_or_default();
     Some((Degraded, format!("{}{since}{trouble}{effect}", cannot_use(node, tie))))
+}
+
+/// Returns that the credentials of the node that answers expire soon, or have expired. The other members
+/// receive this too.
+pub(super) fn credentials_end(status: &Status) -> Option<(Level, String)> {
+    let (member, store) = of(status)?;
+    let (tie, node, warning) = (&member.name, &status.node, store.credentials_warning.as_ref()?);
+    Some((
+        Degraded,
+        format!("{node} needs new credentials for {tie}, because {warning}: {REPLACE}"),
+    ))
 }
 
 /// Returns the beginning of an alarm. The other server recognises the alarm by it, so it must stay the

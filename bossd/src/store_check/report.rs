@@ -1,0 +1,150 @@
+//! Judges what the check has found, and writes the report: whether the timing of the cluster suits the store.
+
+use std::fmt::Write as _;
+use std::time::Duration;
+
+use election::{Profile, Span, Timing};
+use store::Kind;
+use store::check::{Figures, WRITERS};
+
+use super::requests::Findings;
+use super::subject::CheckedStore;
+use crate::elector::view::store_status::lease_for;
+use crate::sysexits;
+
+impl CheckedStore {
+    /// Returns whether bossd would give up most requests before their answer.
+    fn is_too_slow(&self, figures: &Figures) -> bool {
+        span(figures.typical) > self.timing.store_patience()
+    }
+
+    pub(super) fn exit_status(&self, findings: &Findings) -> u8 {
+        if self.is_too_slow(&findings.figures) { sysexits::UNFIT } else { sysexits::OK }
+    }
+
+    pub(super) fn report(&self, Findings { used_by, figures }: &Findings) -> String {
+        let mut text = String::from("store\n");
+        let mut line = |label: &str, value: &str| {
+            let _ = writeln!(text, "  {label:<22} {value}");
+        };
+        line("address", &self.address);
+        line("kind", name(self.place.kind()));
+        if let Some(file) = &self.credentials_file {
+            line("credentials", &file.display().to_string());
+        }
+        if let Some(warning) = &self.expiry_warning {
+            line("warning", warning);
+        }
+        if let Some(cluster) = used_by {
+            line(
+                "in use",
+                &format!("by a cluster named {cluster}; no other one can have this key"),
+            );
+        }
+        if used_by.is_some() && self.is_new {
+            line(
+                "warning",
+                "this server has no state of that cluster. If the other one has none either, delete \
+                 the object before the first start, or there will be no boss",
+            );
+        }
+        let yes = if self.is_too_slow(figures) { "only with another timing" } else { "yes" };
+        line(
+            "can be a witness",
+            &format!("{yes}: of 32 writers at the same time one won, 20 times"),
+        );
+        if figures.racers < WRITERS / 2 {
+            let racers = figures.racers;
+            line(
+                "warning",
+                &format!(
+                    "only {racers} of them got a clear answer on average, so the race shows less: does \
+                     the store limit connections or writes?"
+                ),
+            );
+        }
+        let (typical, longest) = (span(figures.typical), span(figures.longest));
+        line("answers", &format!("{typical} typically, {longest} at most"));
+        let profile = self.timing.profile.name();
+        match correction(&self.timing, longest) {
+            None => line("timing", &format!("profile {profile} suits it")),
+            Some(setting) => {
+                let effect = if self.is_too_slow(figures) {
+                    "bossd does not wait for these answers, so the store has no vote"
+                } else {
+                    "if the other server is lost, the boss may have to stop for a moment"
+                };
+                let remedy = format!("Set {setting} in [timing]");
+                line("timing", &format!("too short (profile {profile}): {effect}. {remedy}"));
+            }
+        }
+        text
+    }
+}
+
+fn name(kind: Kind) -> &'static str {
+    match kind {
+        Kind::S3 => "Amazon S3, or a store like it",
+        Kind::Azure => "Azure Blob Storage",
+        Kind::Google => "Google Cloud Storage",
+        Kind::Etcd => "etcd",
+        Kind::Program => "a program",
+    }
+}
+
+fn span(time: Duration) -> Span {
+    Span::from_micros(time.as_micros().try_into().unwrap_or(u64::MAX / 1_000))
+}
+
+/// Returns the setting that the store needs, if the lease could end before it has answered. When the
+/// other server is lost, the boss notices it after two heartbeats, and then writes the record
+/// (PROTOCOL.md N7). It also gives up a request after a while (N1).
+fn correction(timing: &Timing, longest: Span) -> Option<String> {
+    let suits = |timing: &Timing| {
+        longest.plus(timing.heartbeat.times(2)) <= timing.lease
+            && longest <= timing.store_patience()
+    };
+    if suits(timing) {
+        return None;
+    }
+    if timing.profile != Profile::Pair && suits(&Timing::of(Profile::Pair)) {
+        return Some("profile = \"pair\"".to_owned());
+    }
+    Some(format!("lease = \"{}s\"", lease_for(timing.heartbeat, longest)))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use super::*;
+    use crate::args::StoreChecking;
+
+    #[test]
+    fn a_slow_store_needs_the_profile_for_pairs_or_a_longer_lease() {
+        let needs = |profile, ms| correction(&Timing::of(profile), Span::from_millis(ms));
+        assert_eq!(needs(Profile::Lan, 240), None);
+        assert_eq!(needs(Profile::Lan, 241).as_deref(), Some("profile = \"pair\""));
+        assert_eq!(needs(Profile::Pair, 1_000), None);
+        assert_eq!(needs(Profile::Pair, 1_100).as_deref(), Some("lease = \"3s\""));
+        assert_eq!(needs(Profile::Pair, 1_400).as_deref(), Some("lease = \"3s\""));
+        assert_eq!(needs(Profile::Lan, 1_400).as_deref(), Some("lease = \"3s\""));
+    }
+
+    #[test]
+    fn a_store_fails_the_check_if_it_is_usually_too_slow_and_not_for_one_late_answer() {
+        let how = StoreChecking { address: Some("run:/bin/sh web".into()), ..Default::default() };
+        let subject = CheckedStore::find(Path::new("/nowhere/cluster.toml"), &how).expect("valid");
+        for (ms, status, verdict) in
+            [(50, sysexits::OK, "yes:"), (1_100, sysexits::UNFIT, "only with another timing:")]
+        {
+            let typical = Duration::from_millis(ms);
+            let figures = Figures { typical, longest: Duration::from_millis(1_400), racers: 5 };
+            let findings = Findings { used_by: None, figures };
+            let report = subject.report(&findings);
+            assert!(report.contains("only 5 of them"), "{report}");
+            assert_eq!(subject.exit_status(&findings), status, "{report}");
+            assert!(report.contains(verdict) && report.contains("lease = \"3s\""), "{report}");
+        }
+    }
+}

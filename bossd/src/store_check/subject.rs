@@ -1,0 +1,142 @@
+//! Finds what is checked: the store of this server's configuration, or one that no cluster uses yet.
+
+use std::fmt::Write as _;
+use std::path::{Path, PathBuf};
+
+use election::Timing;
+use store::{Credentials, Place};
+
+use crate::args::StoreChecking;
+use crate::config::{self, Config, Source, Sources};
+use crate::executor::store_files;
+use crate::executor::worker::store_program::StoreProgram;
+use crate::state::own_address::with_own_address;
+use crate::state::{directory, settings_copy};
+
+/// What is checked.
+pub(super) struct CheckedStore {
+    /// The address of the record, as the operator wrote it.
+    pub(super) address: String,
+    pub(super) place: Place,
+    pub(super) credentials: Option<Credentials>,
+    /// Where they are from: a systemd credential takes the place of the usual file.
+    pub(super) credentials_file: Option<PathBuf>,
+    /// Says that they expire soon.
+    pub(super) expiry_warning: Option<String>,
+    pub(super) ca_pem: Vec<u8>,
+    /// Used only if the address names a program.
+    pub(super) program: StoreProgram,
+    pub(super) timing: Timing,
+    /// The cluster whose record may be there. `None` if no configuration was read.
+    pub(super) cluster: Option<String>,
+    /// This server has its configuration, but has never run it except as a shadow.
+    pub(super) is_new: bool,
+}
+
+impl CheckedStore {
+    pub(super) fn find(path: &Path, how: &StoreChecking) -> Result<Self, String> {
+        let is_early = how.address.is_some() && !path.exists();
+        let has_cluster = how.credentials.is_none() && how.ca.is_none() && !is_early;
+        let config = if has_cluster { of_this_server(path)? } else { without_cluster(how)? };
+        let address = how.address.as_deref().or_else(|| config::store_of(&config));
+        let address = address.map(str::to_owned).or_else(|| store_of_cluster(&config));
+        let address = address.as_deref().ok_or_else(|| {
+            format!(
+                "{}: no member has a store as its address. Name a store with --address, or add such a \
+                 member as boss-witness(7) describes",
+                path.display()
+            )
+        })?;
+        // An invalid address is not repeated, because it could contain a password.
+        let place = Place::parse(address).map_err(|why| format!("--address: {why}"))?;
+        let files = store_files::read_for(config.store.as_ref(), Some(address))?;
+        let credentials = store_files::credentials(&config, &files, &place)?;
+        store_files::check_client(&place, credentials.clone(), &files)?;
+        Ok(Self {
+            address: address.to_owned(),
+            place,
+            credentials_file: credentials
+                .as_ref()
+                .and_then(|_| config.store.as_ref()?.credentials.clone()),
+            expiry_warning: store_files::expiry_warning(&config, credentials.as_ref())?,
+            credentials,
+            ca_pem: files.ca_pem,
+            program: StoreProgram::at(address, &config),
+            timing: config.cluster.state.timing,
+            cluster: has_cluster.then(|| config.cluster.name.clone()),
+            is_new: has_cluster
+                && config.may_be_boss()
+                && directory::is_unused(&config.node.state_directory),
+        })
+    }
+}
+
+/// Returns the store that a command has added to the cluster. A program runs only if the file of this
+/// server names it.
+fn store_of_cluster(config: &Config) -> Option<String> {
+    let cluster = settings_copy::present(config)?;
+    let address = cluster.state.members.store()?.1.address.to_string();
+    Place::parse(&address).ok()?.program().is_none().then_some(address)
+}
+
+/// Reads the configuration as a start of bossd does.
+fn of_this_server(path: &Path) -> Result<Config, String> {
+    let host_name = config::host_name().unwrap_or_default();
+    let sources = config::read(path).map_err(|error| error.to_string())?;
+    let sources = with_own_address(sources, &host_name);
+    config::parse(&sources, &host_name).map_err(|error| error.to_string())
+}
+
+/// Returns a configuration for a store that no cluster uses yet.
+fn without_cluster(how: &StoreChecking) -> Result<Config, String> {
+    let mut own = "[store]\n".to_owned();
+    for (key, file) in [("credentials", &how.credentials), ("ca", &how.ca)] {
+        let Some(file) = file else { continue };
+        let unusable = || format!("{}: its path cannot be used", file.display());
+        let path = std::path::absolute(file).map_err(|_| unusable())?;
+        // A JSON string is a TOML string too.
+        let quoted = serde_json::to_string(&path).map_err(|_| unusable())?;
+        let _ = writeln!(own, "{key} = {quoted}");
+    }
+    let source = |text: String| Source { path: "--credentials".into(), text };
+    let sources = Sources {
+        cluster: source(TWO_SERVERS.to_owned()),
+        node: Some(source(own)),
+        directory: "/etc/boss".into(),
+        own_address: None,
+    };
+    config::parse(&sources, "alpha").map_err(|error| error.to_string())
+}
+
+/// Nothing connects to these addresses, which are for documentation (RFC 5737).
+const TWO_SERVERS: &str = r#"
+[cluster]
+name = "check"
+[timing]
+profile = "pair"
+[[member]]
+name = "alpha"
+address = "192.0.2.1:26770"
+[[member]]
+name = "beta"
+address = "192.0.2.2:26770"
+"#;
+
+#[cfg(test)]
+mod tests {
+    use election::Profile;
+
+    use super::*;
+
+    #[test]
+    fn a_store_can_be_tried_out_before_there_is_a_cluster() {
+        assert!(without_cluster(&StoreChecking::default()).expect("valid").store.is_some());
+        let (credentials, ca) = (Some("/root/a \"new\" key".into()), Some("/root/ca.crt".into()));
+        let config = without_cluster(&StoreChecking { address: None, credentials, ca });
+        let config = config.expect("valid");
+        let store = config.store.expect("it has the section");
+        assert_eq!(store.ca.as_deref(), Some(Path::new("/root/ca.crt")));
+        assert_eq!(store.credentials.as_deref(), Some(Path::new("/root/a \"new\" key")));
+        assert_eq!(config.cluster.state.timing, Timing::of(Profile::Pair));
+    }
+}
