@@ -51,8 +51,20 @@ impl Node {
     pub(crate) fn proposed_term(&self) -> Term {
         let seen =
             if self.sabotage.is(Mutant::T0IgnoresTermsSeen) { Term(0) } else { self.highest_term };
-        let highest = self.hard.term.max(seen).next();
-        if self.hard.state.is_unborn() { highest.max(self.first_term) } else { highest }
+        let next = self.hard.term.max(seen).next();
+        self.own_term(if self.hard.state.is_unborn() { next.max(self.first_term) } else { next })
+    }
+
+    /// N12: returns the first term from `least` on that this node may ask for. Of two servers with a record,
+    /// the first by name has the odd terms, and the second the even ones.
+    pub(crate) fn own_term(&self, least: Term) -> Term {
+        let members = &self.hard.state.members;
+        let Some((store, _)) = members.store() else { return least };
+        let Some(other) = members.voting().find(|name| *name != store && **name != self.me) else {
+            return least;
+        };
+        let is_own = (least.0 % 2 == 1) == (self.me < *other);
+        if is_own || self.sabotage.is(Mutant::N12SharesTerms) { least } else { least.next() }
     }
 
     /// C2: counts only replies to the present attempt.

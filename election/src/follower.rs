@@ -114,14 +114,13 @@ impl Node {
         if accepted && !released {
             self.record_reply(now, env.term, seq);
         }
-        let wanted = self.wanted_term.filter(|term| *term > env.term);
         let reply = Message::HeartbeatReply {
             seq: (accepted && !released).then_some(seq),
             version: self.durable.state.version,
             facts: Facts {
                 ready: self.could_take_over(now),
                 cut_off: self.is_cut_off(now),
-                epoch: self.epoch_beyond(env.term).max(wanted.map(|term| Epoch(term.0))),
+                epoch: self.epoch_beyond(env.term),
                 released,
                 role: self.role_facts(now),
                 ..self.facts

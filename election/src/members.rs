@@ -45,7 +45,7 @@ pub enum Address {
     Ip(SocketAddr),
     /// A host name and a UDP port. The shell resolves the name.
     Host(String, u16),
-    /// A record in a store, as in cluster.toml. This member has no elector (PROTOCOL.md 6, N1 to N11).
+    /// A record in a store, as in cluster.toml. This member has no elector (PROTOCOL.md 6, N1 to N12).
     Store(String),
 }
 

@@ -158,8 +158,7 @@ pub struct Facts {
     /// Fewer than a quorum answered its last campaign or supported its last lease, a short time
     /// ago.
     pub cut_off: bool,
-    /// X4: an epoch that its executor knows and that no term of the cluster has reached. N10: or a term that
-    /// it needs in the record. Either makes the leader refresh.
+    /// X4: an epoch that its executor knows and that no term of the cluster has reached.
     pub epoch: Option<Epoch>,
     /// V5, V7: it regards this incarnation of the leader as released in this term, and promises it
     /// nothing.

@@ -78,7 +78,6 @@ impl Node {
             campaign,
             trials,
             highest_term: _,
-            wanted_term: _,
             first_term: _,
             facts: _,
             leaving: _,

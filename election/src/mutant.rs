@@ -302,6 +302,8 @@ mutants! {
     N11GivesWayAtOnce,
     /// N11: one that has won alone never gives way.
     N11GivesWayOnce,
+    /// N12: both servers of a record ask for any term.
+    N12SharesTerms,
     /// X7: a demote that has failed is not tried again.
     X7GivesUp,
     /// X7: a new elector reports no effects although some may be active.

@@ -121,8 +121,6 @@ pub struct Node {
     /// Nodes that this node told to take over and has not heard leading since.
     pub(crate) trials: BTreeMap<NodeId, Trial>,
     pub(crate) highest_term: Term,
-    /// N10: this follower asks a leader below this term to refresh.
-    pub(crate) wanted_term: Option<Term>,
     pub(crate) first_term: Term,
     pub(crate) facts: Facts,
     pub(crate) leaving: bool,
@@ -206,7 +204,6 @@ impl Node {
             // X4, 9.13: an epoch is a term. This disk does not know it if the state directory was
             // replaced.
             highest_term: hard.term.max(Term(last.0)),
-            wanted_term: None,
             first_term,
             facts: Facts { ready, ..Facts::default() },
             leaving: false,

@@ -1,4 +1,4 @@
-//! A record in a store as a member with a vote (PROTOCOL.md 6, N1 to N11). The record has no elector.
+//! A record in a store as a member with a vote (PROTOCOL.md 6, N1 to N12). The record has no elector.
 //! Each server has a [`Proxy`], which answers its own node's messages to that member by the rules of a
 //! voter, with the record as its memory. The record is changed only by compare-and-swap.
 //!

@@ -97,7 +97,7 @@ impl Node {
     }
 
     fn start_refresh(&mut self, now: Moment, renews: bool) {
-        let term = self.hard.term.max(self.highest_term).next();
+        let term = self.own_term(self.hard.term.max(self.highest_term).next());
         self.hard.term = term;
         self.hard.voted_for = Some(self.me.clone());
         self.term_generation = self.outbox.changed();

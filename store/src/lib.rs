@@ -1,5 +1,5 @@
 //! One small object in a store that changes it only by compare-and-swap: the record that is the
-//! third vote of two servers (election/PROTOCOL.md 6, N1 to N11). This crate knows neither the record
+//! third vote of two servers (election/PROTOCOL.md 6, N1 to N12). This crate knows neither the record
 //! nor the election. The client speaks to Amazon S3 and stores like it, Azure, Google and etcd.
 //! `check` finds out whether a store keeps its word.
 //!

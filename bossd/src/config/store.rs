@@ -1,5 +1,5 @@
 //! Checks `[store]`, and members whose address is a store: a record in a store is the third vote of
-//! two servers (election/PROTOCOL.md 6, N1 to N11).
+//! two servers (election/PROTOCOL.md 6, N1 to N12).
 
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};

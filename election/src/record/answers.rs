@@ -13,8 +13,6 @@ use super::{Record, StoreAnswer, Tag};
 
 /// For how long a failed write counts although reads succeed. Some stores let a server only read.
 pub(super) const WRITE_FAILED: Span = Span::from_secs(60);
-/// N10: a leader that sees the loss too begins a new life within this time, and needs no refresh.
-const LEADER_FIRST: Span = Span::from_secs(20);
 /// After so many failures the store counts as lost.
 const AWAY: u32 = 3;
 const REFUSES_CONDITION: &str = "it refuses a write for its condition, although the record has not \
@@ -240,18 +238,6 @@ impl Proxy {
             let term = record.map(|record| record.term).unwrap_or_default();
             self.breaks(cover.life, cover.term, term);
         }
-    }
-
-    /// N10: a follower that goes on distrusting the record asks its leader to refresh (R1), and so to write it
-    /// with a higher term. That leader may have seen no loss.
-    pub(super) fn ask_for_higher_term(&mut self, now: Moment, node: &mut Node) {
-        let follows = matches!(node.standing, Mode::Follower) && node.promise.runs(now);
-        let is_bound = |life| node.hard.state.knows(&self.store, life);
-        let broken = self.broken.filter(|(life, _)| follows && is_bound(*life));
-        self.distrusts_since = broken.map(|_| self.distrusts_since.unwrap_or(now));
-        let has_waited =
-            self.distrusts_since.is_some_and(|since| since.plus(LEADER_FIRST).over_when_both(now));
-        node.wanted_term = broken.filter(|_| has_waited).map(|(_, last)| last.next());
     }
 
     /// N10: nothing rests on this life of the record any more. It has no vote, also if what was lost comes

@@ -57,7 +57,7 @@ impl Node {
 }
 
 /// Returns whether `members` have a record in a store beside more than two servers that have a vote or
-/// are to get one. The rules N1 to N11 are checked for two.
+/// are to get one. The rules N1 to N12 are checked for two.
 pub(crate) fn has_too_many_servers(members: &Members) -> bool {
     let votes = members.iter().filter(|(_, it)| it.kind.votes() || it.returns_as.is_some());
     let servers = votes.filter(|(_, member)| !member.address.is_store()).count();

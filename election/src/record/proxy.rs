@@ -73,8 +73,6 @@ pub struct Proxy {
     pub(super) begun: Option<Incarnation>,
     /// N10: a life of the record that has no vote until a leader above this term has written it.
     pub(super) broken: Option<(Incarnation, Term)>,
-    /// N10: since when this server follows a leader while the bound life is broken.
-    pub(super) distrusts_since: Option<Moment>,
     pub(super) seen: Option<Seen>,
     /// V7: how many different records with a promise to a boss were read since it was confirmed to be off.
     pub(super) promises_to_confirmed: u8,
@@ -191,7 +189,6 @@ impl Proxy {
             outdated_at: None,
             begun: None,
             broken: None,
-            distrusts_since: None,
             seen: None,
             promises_to_confirmed: 0,
             linked: None,
@@ -262,7 +259,6 @@ impl Proxy {
         self.judge(now, node);
         self.doubt_confirmation(node);
         let told = self.tell(now, node);
-        self.ask_for_higher_term(now, node);
         if self.may_ask(now, true) {
             self.answer_pre_vote(now, node);
         }

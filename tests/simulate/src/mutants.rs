@@ -56,7 +56,7 @@ impl Broken {
         core.chain(ShellMutant::ALL.iter().map(|mutant| Self::Shell(*mutant)))
     }
 
-    /// Returns whether only a cluster with a record in a store can notice it (N1 to N11).
+    /// Returns whether only a cluster with a record in a store can notice it (N1 to N12).
     pub fn needs_store(self) -> bool {
         let is_rule = |rest: &str| rest.starts_with(|first: char| first.is_ascii_digit());
         self.name().starts_with("Store") || self.name().strip_prefix('N').is_some_and(is_rule)

@@ -1,4 +1,4 @@
-//! The seat of a record in a store (election/PROTOCOL.md 6, N1 to N11): joins its proxy in the election
+//! The seat of a record in a store (election/PROTOCOL.md 6, N1 to N12): joins its proxy in the election
 //! with the thread that talks to the store. The proxy is used only after the store has passed its check.
 
 mod fitness;

@@ -1,4 +1,4 @@
-//! Two servers whose third vote is a record in a store (election/PROTOCOL.md 6, N1 to N11). The link
+//! Two servers whose third vote is a record in a store (election/PROTOCOL.md 6, N1 to N12). The link
 //! between them can be cut while both reach the store.
 
 use std::fs::{self, Permissions};
