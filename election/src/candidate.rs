@@ -55,15 +55,19 @@ impl Node {
         self.own_term(if self.hard.state.is_unborn() { next.max(self.first_term) } else { next })
     }
 
-    /// N12: returns the first term from `least` on that this node may ask for. Of two servers with a record,
-    /// the first by name has the odd terms, and the second the even ones.
     pub(crate) fn own_term(&self, least: Term) -> Term {
+        self.term_of(&self.me, least)
+    }
+
+    /// N12: returns the first term from `least` on that a node may ask for. Of two servers with a record, the
+    /// first by name has the odd terms, and the second the even ones.
+    pub(crate) fn term_of(&self, node: &NodeId, least: Term) -> Term {
         let members = &self.hard.state.members;
         let Some((store, _)) = members.store() else { return least };
-        let Some(other) = members.voting().find(|name| *name != store && **name != self.me) else {
+        let Some(other) = members.voting().find(|name| *name != store && *name != node) else {
             return least;
         };
-        let is_own = (least.0 % 2 == 1) == (self.me < *other);
+        let is_own = (least.0 % 2 == 1) == (node < other);
         if is_own || self.sabotage.is(Mutant::N12SharesTerms) { least } else { least.next() }
     }
 

@@ -330,7 +330,7 @@ impl Node {
         // claim that the sender saw, which the version in TakeOver ensures.
         let is_closed = window == Span::ZERO || self.sabotage.is(Mutant::W2InheritsClosed);
         let wait = if is_closed { Span::ZERO } else { self.hard.state.timing.outlasting(window) };
-        self.start_vote(now, self.hard.term.next(), kind);
+        self.start_vote(now, self.own_term(self.hard.term.next()), kind);
         if let Mode::Candidate(candidate) = &mut self.standing {
             candidate.fence_window_end = Some(now.plus(wait));
         }

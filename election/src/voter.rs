@@ -197,14 +197,14 @@ impl Node {
             .then_some(Refusal::OldVersion(self.hard.state.version))
     }
 
-    /// V4: this voter's term is t, the vote is for t + 1, and the promise is to B in t, or this
-    /// voter is B and has released.
+    /// V4: this voter's term is t, the vote is for the candidate's next term (N12), and the promise is to
+    /// B in t, or this voter is B and has released.
     fn is_valid_handover(&self, request: &VoteRequest<'_>) -> bool {
         let VoteKind::Handover { from, incarnation, term } = request.kind else { return false };
         if self.sabotage.is(Mutant::V4RefusesHandover) {
             return false;
         }
-        if self.hard.term != *term || request.term != term.next() {
+        if self.hard.term != *term || request.term != self.term_of(request.candidate, term.next()) {
             return false;
         }
         let promised = self.promise.is_to(from, *incarnation) && self.promise.term == *term;

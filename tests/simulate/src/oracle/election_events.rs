@@ -55,6 +55,7 @@ impl Oracle {
             from: heard.from,
             envelope: heard.envelope,
             before: heard.before,
+            has_record: node.state().members.store().is_some(),
             // Section 6: a leader that this node had not bound may bring the version that binds it.
             counts: heard.counts || has_adopted(&here.name, node, heard.envelope),
             // The promise of the node's current state. It may have promised more.

@@ -54,6 +54,8 @@ pub(super) struct Heard<'a> {
     pub(super) promise: Span,
     /// The host that Confirmed names.
     pub(super) about: Option<HostId>,
+    /// N12: the node's members include a record, so a handover may skip a term.
+    pub(super) has_record: bool,
 }
 
 impl Promises {
@@ -220,7 +222,7 @@ impl Promise {
         }
     }
 
-    /// V4: the node's term is t, T is t + 1, and its promise is to B in t.
+    /// V4: the node's term is t, T is t + 1 or by N12 t + 2, and its promise is to B in t.
     fn is_handed_over(&self, heard: Heard<'_>, led: Term, term: Term) -> bool {
         let to = match &heard.envelope.message {
             Message::Vote { kind: VoteKind::Handover { incarnation, .. }, .. } => *incarnation,
@@ -231,7 +233,7 @@ impl Promise {
             _ => Some(heard.from),
         };
         heard.before == led
-            && term == led.next()
+            && (term == led.next() || (heard.has_record && term == led.next().next()))
             && self.term == led
             && self.to.is_some_and(|promised| Some(promised) == from_it.map(|host| (host, to)))
     }
