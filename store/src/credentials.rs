@@ -99,13 +99,26 @@ fn azure(mut values: Values) -> Result<Secret, String> {
         (Some(key), None) => BASE64.decode(key.as_bytes()).map(Secret::AccountKey).map_err(|_| {
             "account-key is not in base64: copy it from the access keys of the account".to_owned()
         }),
-        (None, Some(query)) => {
-            // Azure also offers it as the end of a URL.
-            let query = query.split_once('?').map_or(&*query, |(_, query)| query);
-            Ok(Secret::AccessSignature(query.to_owned()))
-        }
+        (None, Some(text)) => signature(&text).map(Secret::AccessSignature),
         _ => Err("needs either account-key or sas".to_owned()),
     }
+}
+
+/// Returns the query. Azure also offers it as the end of a URL, and as a part of a connection string.
+fn signature(text: &str) -> Result<String, String> {
+    // So it is in the text of a web page.
+    let text = text.replace("&amp;", "&");
+    let part = text.split(';').find_map(|part| part.strip_prefix("SharedAccessSignature="));
+    let part = part.unwrap_or(&text);
+    let query = part.split_once('?').map_or(part, |(_, query)| query);
+    if !query.split('&').any(|pair| pair.starts_with("sig=")) {
+        return Err(
+            "sas has no part sig=: copy the whole signature, or write a key of the account \
+                    as account-key"
+                .to_owned(),
+        );
+    }
+    Ok(query.to_owned())
 }
 
 struct Values(BTreeMap<&'static str, String>);
@@ -161,6 +174,10 @@ fn entry<'a>(
             .to_owned());
     };
     // The variables of the AWS tools have the same names in capitals.
+    let name = name.strip_prefix("export ").map_or(name, str::trim_start);
+    if name == "account-name" {
+        return Err("remove account-name: the address names the account".to_owned());
+    }
     let Some(known) = names.iter().find(|known| known.eq_ignore_ascii_case(name)) else {
         let nearest = names.iter().min_by_key(|known| distance(known, name)).unwrap_or(&"");
         // Anything else may be a key that stands alone and ends with `=`. It must not get into a

@@ -91,13 +91,36 @@ impl Response {
                  wrong: set it"
             ),
             (_, "AuthorizationHeaderMalformed") => format!(
-                "the store refuses the request ({said}): add a line `region = ...` to the \
-                 credentials"
+                "the store refuses the request ({said}): set `region = ...` in the credentials to \
+                 the region of the bucket"
             ),
             (_, "ExpiredToken" | "InvalidToken") => format!(
                 "the store refuses the session token of the credentials ({said}): replace them, \
                  best with a key that does not expire. {RELOAD}"
             ),
+            (_, "InvalidObjectState" | "BlobArchived") => format!(
+                "an object was moved to an archive ({said}): end the lifecycle rule. Then, while both \
+                 servers run, delete the record and the objects KEY.check-*, and run `bossctl reload`"
+            ),
+            (_, "InvalidResourceName" | "InvalidBucketName") => format!(
+                "no bucket or container can have this name ({said}): use lower-case letters, digits \
+                 and hyphens"
+            ),
+            (_, "AuthorizationPermissionMismatch" | "AuthorizationResourceTypeMismatch") => {
+                format!(
+                    "the credentials lack a permission ({said}): a shared access signature must allow \
+                 reading and writing in the whole container. {RELOAD}"
+                )
+            }
+            (_, "AuthenticationFailed" | "AuthorizationFailure") => format!(
+                "the store refuses the credentials ({said}): have they expired, are they for the whole \
+                 container, and is the clock right? {RELOAD}"
+            ),
+            (429, _) | (_, "SlowDown" | "ServerBusy") => {
+                return Failure::Unknown(format!(
+                    "the store limits the requests ({said}): if that lasts, use a bucket of its own"
+                ));
+            }
             (300..=399, "") => format!(
                 "the answer is a redirect ({said}), which is not followed: use the address that it \
                  leads to, which may begin with https://"

@@ -51,6 +51,9 @@ impl Place {
         let (tls, rest) = match (rest.strip_prefix("https://"), rest.strip_prefix("http://")) {
             (Some(rest), _) => (true, rest),
             (_, Some(rest)) => (false, rest),
+            _ if rest.starts_with("//") => {
+                return Err(format!("https:// and the host of the store are missing: {FORMS}"));
+            }
             _ => return Err(format!("https:// is missing: {FORMS}")),
         };
         if rest.contains(['@', '?', '#']) {
@@ -134,6 +137,9 @@ impl Place {
         };
         let parts: Vec<&str> = self.path.split('/').skip(1).collect();
         if parts.iter().filter(|part| !part.is_empty()).count() < least {
+            if self.kind == Kind::S3 && self.name().contains(".s3.") {
+                return Err(format!("the bucket belongs in the path, not in the host: {FORMS}"));
+            }
             return Err(format!("the bucket or the key is missing: {FORMS}"));
         }
         if parts.contains(&"") {

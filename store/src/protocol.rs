@@ -108,9 +108,11 @@ mod tests {
     fn a_refusal_names_credentials_that_are_missing_or_expired() {
         let place = Place::parse("s3:http://127.0.0.1:9/bucket/web").expect("valid");
         let protocol = Protocol::new(place, None).expect("a bucket can be open");
-        for (status, code, wanted) in
-            [(403, "AccessDenied", "has none"), (400, "ExpiredToken", "session token")]
-        {
+        for (status, code, wanted) in [
+            (403, "AccessDenied", "has none"),
+            (400, "ExpiredToken", "session token"),
+            (400, "InvalidBucketName", "lower-case"),
+        ] {
             let body = format!("<Error><Code>{code}</Code></Error>").into_bytes();
             let response = Response { status, headers: Vec::new(), body };
             let read = protocol.object(&response).expect_err("refused");

@@ -41,6 +41,20 @@ impl CheckedStore {
                 &format!("by a cluster named {cluster}; no other one can have this key"),
             );
         }
+        match &self.in_use {
+            Some(other) if *other != self.address => line(
+                "warning",
+                &format!(
+                    "the cluster uses {other} instead; `bossctl member set-address` changes that"
+                ),
+            ),
+            Some(_) if used_by.is_none() && !self.is_new => line(
+                "warning",
+                "there is no record, so a failover would fail. While both servers run, `bossctl reload` \
+                 on the boss creates one",
+            ),
+            _ => {}
+        }
         if used_by.is_some() && self.is_new {
             line(
                 "warning",
@@ -129,6 +143,26 @@ mod tests {
         assert_eq!(needs(Profile::Pair, 1_100).as_deref(), Some("lease = \"3s\""));
         assert_eq!(needs(Profile::Pair, 1_400).as_deref(), Some("lease = \"3s\""));
         assert_eq!(needs(Profile::Lan, 1_400).as_deref(), Some("lease = \"3s\""));
+    }
+
+    #[test]
+    fn the_report_says_if_the_cluster_has_another_record_or_has_lost_it() {
+        let how = StoreChecking { address: Some("run:/bin/sh web".into()), ..Default::default() };
+        let mut subject =
+            CheckedStore::find(Path::new("/nowhere/cluster.toml"), &how).expect("valid");
+        let time = Duration::from_millis(50);
+        for (in_use, used_by, warning) in [
+            (None, None, None),
+            (Some("run:/bin/sh web"), Some("web"), None),
+            (Some("run:/bin/sh web"), None, Some("there is no record")),
+            (Some("run:/bin/sh old"), None, Some("the cluster uses run:/bin/sh old instead")),
+        ] {
+            subject.in_use = in_use.map(str::to_owned);
+            let figures = Figures { typical: time, longest: time, racers: WRITERS };
+            let report = subject.report(&Findings { used_by: used_by.map(str::to_owned), figures });
+            assert_eq!(report.contains("warning"), warning.is_some(), "{report}");
+            assert!(report.contains(warning.unwrap_or_default()), "{report}");
+        }
     }
 
     #[test]

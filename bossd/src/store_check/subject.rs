@@ -31,6 +31,8 @@ pub(super) struct CheckedStore {
     pub(super) cluster: Option<String>,
     /// This server has its configuration, but has never run it except as a shadow.
     pub(super) is_new: bool,
+    /// The address of the record that the running cluster has.
+    pub(super) in_use: Option<String>,
 }
 
 impl CheckedStore {
@@ -39,8 +41,10 @@ impl CheckedStore {
         let has_cluster = how.credentials.is_none() && how.ca.is_none() && !is_early;
         let config = if has_cluster { of_this_server(path)? } else { without_cluster(how)? };
         let address = how.address.as_deref().or_else(|| config::store_of(&config));
-        let address = address.map(str::to_owned).or_else(|| store_of_cluster(&config));
-        let address = address.as_deref().ok_or_else(|| {
+        let in_use = has_cluster.then(|| store_of_cluster(&config)).flatten();
+        // A program runs only if the file of this server names it.
+        let is_remote = |it: &&str| Place::parse(it).is_ok_and(|place| place.program().is_none());
+        let address = address.or(in_use.as_deref().filter(is_remote)).ok_or_else(|| {
             format!(
                 "{}: no member has a store as its address. Name a store with --address, or add such a \
                  member as boss-witness(7) describes",
@@ -67,16 +71,15 @@ impl CheckedStore {
             is_new: has_cluster
                 && config.may_be_boss()
                 && directory::is_unused(&config.node.state_directory),
+            in_use,
         })
     }
 }
 
-/// Returns the store that a command has added to the cluster. A program runs only if the file of this
-/// server names it.
+/// Returns the store that the cluster has now. A command may have added or moved it.
 fn store_of_cluster(config: &Config) -> Option<String> {
     let cluster = settings_copy::present(config)?;
-    let address = cluster.state.members.store()?.1.address.to_string();
-    Place::parse(&address).ok()?.program().is_none().then_some(address)
+    Some(cluster.state.members.store()?.1.address.to_string())
 }
 
 /// Reads the configuration as a start of bossd does.

@@ -64,6 +64,7 @@ fn an_error_names_the_line_and_the_remedy() {
             .starts_with("line 2: user is there for the second time")
     );
     assert!(error("user =", Kind::Etcd).contains("user has no value"));
+    assert!(error("account-name = a", Kind::Azure).contains("the address names the account"));
     assert!(error("[work]", Kind::S3).contains("only the profile [default]"));
     assert!(
         error("account-key = aGk=\nsas = x", Kind::Azure).contains("either account-key or sas")
@@ -77,6 +78,7 @@ fn no_error_shows_a_secret() {
         ("hunter2", Kind::S3),
         ("hunter2==", Kind::Azure),
         ("account-key = hunter2", Kind::Azure),
+        ("sas = hunter2==", Kind::Azure),
         ("user = hun\u{1}ter2", Kind::Etcd),
         ("[hunter2]", Kind::S3),
     ] {
@@ -87,10 +89,17 @@ fn no_error_shows_a_secret() {
 
 #[test]
 fn values_are_read_as_other_tools_offer_them() {
-    let text = "AWS_ACCESS_KEY_ID=AKID\nAWS_SECRET_ACCESS_KEY=s";
+    let text = "export AWS_ACCESS_KEY_ID=AKID\nAWS_SECRET_ACCESS_KEY=s";
     assert!(matches!(secret_in(text, Kind::S3), Secret::Keys(keys) if keys.id == "AKID"));
-    let url = secret_in("sas = https://a.example/b?sv=1&sig=x", Kind::Azure);
-    assert!(matches!(url, Secret::AccessSignature(query) if query == "sv=1&sig=x"));
+    for text in [
+        "https://a.example/b?sv=1&sig=x",
+        "sv=1&amp;sig=x",
+        "SharedAccessSignature=sv=1&sig=x;BlobEndpoint=https://a.example/",
+        "BlobEndpoint=https://a.example/;SharedAccessSignature=?sv=1&sig=x",
+    ] {
+        let found = secret_in(&format!("sas = {text}"), Kind::Azure);
+        assert!(matches!(found, Secret::AccessSignature(query) if query == "sv=1&sig=x"), "{text}");
+    }
 }
 
 /// Returns a certificate and its key.

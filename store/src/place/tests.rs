@@ -54,6 +54,8 @@ fn what_cannot_be_an_address_is_refused_with_the_reason() {
         ("10.0.0.1:7400", "not the address of a store"),
         ("nfs:https://host/bucket/key", "not the address of a store"),
         ("s3:host/bucket/key", "https:// is missing"),
+        ("s3://bucket/key", "the host of the store are missing"),
+        ("s3:https://bucket.s3.example.com/key", "belongs in the path"),
         ("s3:https://host", "bucket or the key is missing"),
         ("s3:https://host/bucket", "bucket or the key is missing"),
         ("s3:https://host/bucket//key", "two slashes in a row"),

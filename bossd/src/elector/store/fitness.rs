@@ -62,7 +62,11 @@ pub(super) async fn examine<S: Store + 'static>(
     let result = check(store).await;
     match &result {
         Err(why @ Unfit::Unreachable(_)) => return Err(NoVerdict::Unreachable(why.to_string())),
-        Err(why) if !why.is_proven() => return Err(NoVerdict::Interrupted(why.to_string())),
+        Err(why) if !why.is_proven() => {
+            // The next one may be an hour away.
+            let why = format!("{why} (`bossctl reload` repeats the check at once)");
+            return Err(NoVerdict::Interrupted(why));
+        }
         _ => {}
     }
     let ms = |figure: fn(&Figures) -> Duration| {
