@@ -242,6 +242,9 @@ impl Status {
 
     /// Returns the error for a name that no member has.
     pub fn no_member(&self, name: &str) -> String {
+        if name == self.node {
+            return format!("{name} is not a member any more: `bossctl status` says what to do");
+        }
         if self.observers.names.iter().any(|observer| observer == name) {
             return format!("{name} is an attached observer and no member: run this command there");
         }

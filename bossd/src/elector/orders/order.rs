@@ -224,10 +224,15 @@ fn end_of(for_s: Option<u64>, wall_s: u64) -> Result<Option<u64>, Refusal> {
 pub(super) fn done(command: &Command, before: &Snapshot) -> Done {
     let epoch = before.boss.as_ref().map(|(_, epoch)| epoch.0);
     let (text, undo) = match command {
-        Command::Drain { node, until, .. } => (
-            format!("{node} is drained{}: it votes, and does not become boss", until_text(*until)),
-            Some(format!("bossctl undrain {node}")),
-        ),
+        Command::Drain { node, until, .. } => {
+            let effect = if before.state.members.has_vote(node) {
+                "it votes, and does not become boss"
+            } else {
+                "it gets no role"
+            };
+            let text = format!("{node} is drained{}: {effect}", until_text(*until));
+            (text, Some(format!("bossctl undrain {node}")))
+        }
         Command::Undrain { node } => {
             let member = before.state.members.find(node);
             let was = member.is_some_and(|member| member.drained.is_some());

@@ -31,6 +31,8 @@ pub struct Chronicle {
     acting: Option<u64>,
     /// Since when no boss has been known. `None` if one is known, or if the beginning was not seen.
     without: Option<Moment>,
+    /// The last time since then at which a boss is known to have acted, although this node did not see it.
+    unseen_until: Option<Moment>,
     /// Whether a boss that appears has just begun to act. The first boss that this elector hears of
     /// may have acted before, unless the cluster is new.
     watches: bool,
@@ -72,6 +74,7 @@ impl Chronicle {
             latest: 0,
             acting,
             without,
+            unseen_until: None,
             watches: false,
         }
     }
@@ -111,7 +114,9 @@ impl Chronicle {
                 let without_ms = match (before, self.without) {
                     // One boss followed the other between two updates.
                     (Some(_), _) => Some(0),
-                    (None, since) => since.map(|since| since.elapsed(now).as_millis()),
+                    (None, since) => {
+                        self.unseen_until.or(since).map(|since| since.elapsed(now).as_millis())
+                    }
                 };
                 let is_me = snapshot.boss.as_ref().is_some_and(|(node, _)| *node == snapshot.me);
                 let from_start = self.watches || is_me;
@@ -120,7 +125,7 @@ impl Chronicle {
                     Seen { wall_s, earlier, began, first: now, last: now, from_start, without_ms };
                 // A boss that was not visible for a while keeps its first time.
                 self.seen.entry(epoch).or_insert(new).last = now;
-                self.without = None;
+                (self.without, self.unseen_until) = (None, None);
                 if epoch > self.latest {
                     (self.latest, self.bosses) = (epoch, self.bosses + 1);
                 }
@@ -131,6 +136,16 @@ impl Chronicle {
         self.watches |= acting.is_some() || snapshot.state.is_unborn();
         if let Some(oldest) = snapshot.state.history.first() {
             self.seen = self.seen.split_off(&oldest.epoch.0);
+        }
+    }
+
+    /// Records that the boss of this epoch, which this node has lost from sight, still acted at this time.
+    pub(super) fn acted_unseen(&mut self, epoch: u64, at: Moment) {
+        let Some(since) = self.unseen_until.or(self.without) else { return };
+        let at = since.latest(at);
+        self.unseen_until = Some(at);
+        if let Some(seen) = self.seen.get_mut(&epoch) {
+            seen.last = seen.last.latest(at);
         }
     }
 

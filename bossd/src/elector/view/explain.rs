@@ -260,7 +260,7 @@ impl ExplainedNode<'_> {
 
     /// Explains the promise. A node that has promised its vote does not start an election.
     fn promise(&self) -> Option<Ground> {
-        if !self.is_me() || self.leads() {
+        if !self.is_me() || self.leads() || !self.member.voter {
             return None;
         }
         let left = Span::from_millis(self.status.this.promise_left_ms?);

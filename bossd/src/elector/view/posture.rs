@@ -19,7 +19,7 @@ use crate::elector::observers::follow::DETACHED;
 
 pub use alarms::{add_to_members, not_ready, of_lost, still_active};
 pub use certificate::{CertificateEnd, EXPIRES_SOON_DAYS, ends};
-pub(super) use store_findings::{broke_its_word, denies_store, has_store_vote};
+pub(super) use store_findings::{broke_its_word, denies_store, has_store_vote, in_use};
 pub use this_node::{of_this_node, slow_demote};
 
 /// The election thread publishes the facts for the status at least once a second. If a status is
@@ -96,7 +96,8 @@ pub fn judge(status: &Status) -> Posture {
         cluster::quorum(status, &mut found);
         cluster::boss(status, &mut found);
         found.extend(alarms);
-        store_findings::in_use(status, &mut found);
+        found.extend(store_findings::slow(status));
+        found.extend(store_findings::in_use(status));
         found.extend(store_findings::of_first_release(status));
         cluster::successors(status, &mut found);
         checks::failing(status, &mut found);

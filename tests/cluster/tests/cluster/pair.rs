@@ -247,6 +247,29 @@ fn an_observer_learns_from_the_leader_how_the_store_is() {
 }
 
 #[test]
+fn an_observer_that_reaches_both_servers_learns_of_the_cut_between_them() {
+    let store = StoreServer::start();
+    let mut bed = with_observer(&store);
+    bed.start_all().expect("started");
+    let boss = ready(&mut bed);
+    all_say(&mut bed, "a safe cluster", |status| status.posture.level == Level::Safe);
+    bed.set_cut(0, 1, true);
+    bed.set_cut(1, 0, true);
+    bed.until("a warning on the observer", |seen| {
+        let reasons = &seen[2].status()?.posture.reasons;
+        reasons.iter().any(|reason| reason.contains("leads by its promise in tie")).then_some(())
+    });
+
+    // The other server has to wait for the promise, so there is no leader for some seconds.
+    bed.host_dies(boss.index);
+    bed.until("a store that stays although the leader is lost", |seen| {
+        let status = seen[2].status().filter(|status| !status.members[boss.index].connected)?;
+        assert!(tie(status)?.connected, "{status:?}");
+        Some(())
+    });
+}
+
+#[test]
 fn a_store_that_is_away_matters_only_if_a_server_is_lost_too() {
     let (store, mut bed, boss) = start();
     store.set(Mood::Away);

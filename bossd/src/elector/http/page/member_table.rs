@@ -121,7 +121,8 @@ fn roles(page: &mut Html, status: &Status) {
     for role in &status.roles {
         let short = role.has < role.wanted;
         page.raw(if short { "<li class=\"ill\"><b>" } else { "<li><b>" }).text(&role.name);
-        let sum = format!("{} of {}, share {}", role.has, role.wanted, role.share);
+        let key = if role.share.parse::<u32>().is_ok() { "count" } else { "share" };
+        let sum = format!("{} of {}, {key} {}", role.has, role.wanted, role.share);
         page.raw("</b> ").text(&sum).raw("</li>\n");
     }
     page.raw("</ul>\n");

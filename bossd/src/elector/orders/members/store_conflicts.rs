@@ -39,9 +39,10 @@ pub(in crate::elector) fn third_server(
     state: &ClusterState,
 ) -> Option<String> {
     let others = servers_with_vote(state).filter(|name| *name != node).count();
+    let verb = if state.members.find(node).is_some() { "keep" } else { "add" };
     state.members.store().filter(|_| kind.votes() && others >= 2).map(|(store, _)| {
         format!(
-            "{store} is a record in a store, which is the third vote of two servers: add {node} as \
+            "{store} is a record in a store, which is the third vote of two servers: {verb} {node} as \
              an observer, or first run `bossctl member remove {store}`. If {node} replaces a lost \
              server, remove that one instead; see boss-witness(7)"
         )

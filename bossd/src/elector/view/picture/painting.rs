@@ -123,7 +123,7 @@ impl Background {
     }
 
     /// Returns the boss that a connected member follows, if this node is cut off from it.
-    fn reported_boss(
+    pub(super) fn reported_boss(
         &self,
         now: Moment,
         snapshot: &Snapshot,
@@ -171,7 +171,7 @@ impl Background {
     ) -> Health {
         let alarms = self.alarms(now, snapshot, links).into_iter();
         let alarms = alarms.map(|alarm| (alarm.level, alarm.text));
-        let alarms = alarms.chain(posture::of_this_node(status));
+        let alarms = alarms.chain(posture::of_this_node(status)).chain(posture::in_use(status));
         let alarm = |(level, text)| HealthAlarm { is_unsafe: level == model::Level::Unsafe, text };
         Health {
             version: status.version.clone(),

@@ -22,6 +22,17 @@ pub(super) struct Presences {
     told: Option<LeaderReport>,
 }
 
+/// Where this node learns whether a member is there.
+#[derive(Clone, Copy)]
+pub(super) enum Source {
+    Link,
+    /// Both are observers, or that member is a store. Without a leader, its last report holds while this
+    /// node reaches any voter. Otherwise each failover would report healthy members as lost.
+    Leader {
+        reaches_voter: bool,
+    },
+}
+
 /// The last report of a leader.
 #[derive(Clone)]
 struct LeaderReport {
@@ -105,13 +116,12 @@ impl Presences {
     }
 
     /// Returns the presence of another member, and how long it has been absent, if that is known.
-    /// `needs_link` is false if both nodes are observers.
     pub(super) fn of(
         &self,
         now: Moment,
         member: &NodeId,
         link: Option<&LinkStatus>,
-        needs_link: bool,
+        source: Source,
     ) -> (Presence, Option<Span>) {
         if link.is_some_and(|link| link.connected) {
             return (Presence::Connected, None);
@@ -122,8 +132,10 @@ impl Presences {
             let before = absence.for_ms.map(|ms| Span::from_millis(1).times(ms));
             Some((absence.left, before.map(|before| before.plus(told.at.elapsed(now)))))
         });
-        let is_current = self.told.as_ref().is_some_and(|told| told.is_current);
-        if !needs_link && is_current && absence.is_none() {
+        if let Source::Leader { reaches_voter } = source
+            && self.told.as_ref().is_some_and(|told| told.is_current || reaches_voter)
+            && absence.is_none()
+        {
             return (Presence::Connected, None);
         }
         let own = link.filter(|link| link.was_connected).map(|link| link.since.elapsed(now));
@@ -164,8 +176,9 @@ mod tests {
     fn a_member_that_announced_its_stop_has_left_until_it_connects_again() {
         let (beta, now) = (NodeId::new("beta"), Moment::default().plus(LATER));
         let mut presences = Presences::default();
-        let of =
-            |presences: &Presences, link: &LinkStatus| presences.of(now, &beta, Some(link), true);
+        let of = |presences: &Presences, link: &LinkStatus| {
+            presences.of(now, &beta, Some(link), Source::Link)
+        };
         assert_eq!(of(&presences, &link(true)), (Presence::Connected, None));
         assert_eq!(of(&presences, &link(false)), (Presence::Lost, Some(LATER)));
         presences.left(&beta);
@@ -179,7 +192,11 @@ mod tests {
         let (alpha, beta) = (NodeId::new("alpha"), NodeId::new("beta"));
         let (then, now) = (Moment::default(), Moment::default().plus(LATER));
         let mut presences = Presences::default();
-        let of = |presences: &Presences, needs_link| presences.of(now, &beta, None, needs_link);
+        let of = |presences: &Presences, needs_link| {
+            let source =
+                if needs_link { Source::Link } else { Source::Leader { reaches_voter: false } };
+            presences.of(now, &beta, None, source)
+        };
         assert_eq!(of(&presences, true), (Presence::Lost, None));
         assert_eq!(of(&presences, false), (Presence::Lost, None), "no leader has told");
         presences.learn(then, alpha.clone(), absence(true));
@@ -190,6 +207,8 @@ mod tests {
         assert_eq!(of(&presences, true), (Presence::Lost, None), "voters have connections");
         presences.lost(&alpha);
         assert_eq!(of(&presences, false), (Presence::Lost, None), "its report is outdated");
+        let in_failover = presences.of(now, &beta, None, Source::Leader { reaches_voter: true });
+        assert_eq!(in_failover, (Presence::Connected, None));
     }
 
     #[test]
@@ -216,7 +235,11 @@ mod tests {
         presences.connected(&beta);
         assert!(presences.is_absent_for(&alpha, &beta));
         let lost = (Presence::Lost, Some(LATER));
-        assert_eq!(presences.of(now, &beta, Some(&link(false)), true), lost, "it has not left");
+        assert_eq!(
+            presences.of(now, &beta, Some(&link(false)), Source::Link),
+            lost,
+            "it has not left"
+        );
         assert!(!presences.is_absent_for(&beta, &beta), "beta has reported nothing");
         presences.lost(&alpha);
         assert!(!presences.is_absent_for(&alpha, &beta), "its report is outdated");

@@ -33,6 +33,11 @@ pub(super) fn quorum(status: &Status, found: &mut Reasons) {
         quorum.connected, quorum.voters, quorum.needed
     );
     if quorum.connected < quorum.needed {
+        if status.reported_boss.is_some() {
+            // That boss has a quorum.
+            found.push((Degraded, format!("{figures}; {missing}")));
+            return;
+        }
         found.push((Unsafe, format!("no quorum: {figures}; {missing}")));
         // The other server may be the boss, and then nothing has to be brought back.
         let advice = advice(status).filter(|_| store_findings::hidden_boss(status).is_none());

@@ -21,7 +21,7 @@ pub(super) fn unusable(status: &Status) -> Option<(Level, String)> {
             "{}a promise or a change that it had confirmed to {node} is gone. Was it deleted, \
              overwritten or restored from a backup, or does it have several copies? It has no vote until \
              both servers have been connected for some seconds. If they are and this stays, run `bossctl \
-             reload` on the boss",
+             reload` on the boss, and then restart bossd on the other server",
             broke_its_word(tie)
         );
         return Some((Unsafe, text));
@@ -70,23 +70,22 @@ pub(in crate::elector::view) fn denies_store(alarm: &str, server: &str, tie: &st
     alarm.starts_with(&cannot_use(server, tie)) || alarm.starts_with(&broke_its_word(tie))
 }
 
-/// Reports that this node leads only by the store, and that the store is slow. The texts have no
-/// ages, because each change of a text is sent to the clients that listen.
-pub(super) fn in_use(status: &Status, found: &mut Vec<(Level, String)>) {
-    let Some((member, store)) = of(status) else { return };
+/// Returns that this node leads only by the store. The other members receive this too: an observer may
+/// reach both servers, and no third server reports the cut. The text has no age, because each change of a
+/// text is sent to the clients that listen.
+pub(in crate::elector::view) fn in_use(status: &Status) -> Option<(Level, String)> {
+    let (member, store) = of(status)?;
     let (tie, node) = (&member.name, &status.node);
-    found.extend(slow(status));
-    if store.in_use && other_server(status).is_none() {
+    (store.in_use && other_server(status).is_none()).then(|| {
         let is_there =
             |it: &Member| it.name != *node && it.voter && it.store.is_none() && it.connected;
         let why = if status.members.iter().any(is_there) {
             "the other server cannot vote"
         } else {
-            "no other server is connected"
+            "it reaches no other server with a vote"
         };
-        let text = format!("{node} leads by its promise in {tie}, because {why}");
-        found.push((Degraded, text));
-    }
+        (Degraded, format!("{node} leads by its promise in {tie}, because {why}"))
+    })
 }
 
 /// Returns that a server is too old to use the store, or that such a server has led and dropped the

@@ -4,6 +4,7 @@ use control::model::Level::{Degraded, Unsafe};
 use control::model::{Alarm, Check, CheckState, Drained, Kind, Paused, Phase, Presence, Taken};
 
 use super::*;
+use crate::elector::view::votes::advice;
 
 /// Three voters without problems: beta answers, alpha is boss, gamma is a witness.
 fn well() -> Status {
@@ -101,6 +102,19 @@ fn a_picture_that_is_old_is_unsafe_whatever_it_says() {
     let late = present(&status, suspended);
     assert_eq!((late.age_ms, late.this.lease_left_ms), (6_000, Some(0)));
     expect(&late, Unsafe, "not responded for 6000 ms");
+}
+
+#[test]
+fn a_node_without_a_quorum_that_hears_of_a_boss_does_not_advise_a_new_cluster() {
+    let mut status = well();
+    (status.boss, status.quorum.connected) = (None, 1);
+    (status.members[0].connected, status.members[2].connected) = (false, false);
+    expect(&status, Unsafe, "no quorum");
+    assert!(advice(&status).is_some_and(|text| text.contains("force-new-cluster")));
+    let (node, by) = ("alpha".to_owned(), "delta".to_owned());
+    status.reported_boss = Some(control::model::ReportedBoss { node, epoch: 9, by });
+    expect(&status, Degraded, "1 of 3 voters connected");
+    assert_eq!(advice(&status), None);
 }
 
 #[test]

@@ -1,7 +1,7 @@
 //! Composes the part of the status about one member.
 
 use control::model::{self, Check};
-use election::{Health, HoldOffCause, Member, Moment, NodeId, Snapshot, Span, WayBack};
+use election::{Health, HoldOffCause, Kind, Member, Moment, NodeId, Snapshot, Span, WayBack};
 
 use super::VERSION;
 use crate::config::Attach;
@@ -10,6 +10,7 @@ use crate::elector::peers::LinkStatus;
 use crate::elector::peers::health::shortened;
 use crate::elector::view::picture::Background;
 use crate::elector::view::picture::healths::REPORTS_WITHIN;
+use crate::elector::view::picture::presences::Source;
 use crate::elector::view::store_status;
 use crate::elector::view::versions::FIRST;
 use crate::elector::view::votes::{CANNOT_WRITE, OTHER_STATE};
@@ -41,7 +42,9 @@ impl Background {
         };
         let limited = left_in(&snapshot.limited);
         let held_off = left_in(&snapshot.hold_offs).or(limited).and_then(|left| {
-            let entry = snapshot.state.hold_offs.get(name)?;
+            // It may remain from the time when this member could be boss.
+            let entry =
+                snapshot.state.hold_offs.get(name).filter(|_| member.kind == Kind::Voter)?;
             let cause = entry.cause.to_string();
             let why = if is_me { self.promote_failed.as_ref() } else { promote_failed };
             let why = why.filter(|_| entry.cause == HoldOffCause::PromoteFailed).cloned();
@@ -66,7 +69,16 @@ impl Background {
             (model::Presence::Connected, None)
         } else {
             // A store has no link: a node that does not ask it learns of it from the leader.
-            self.presences.of(now, name, link, needs_link && !member.address.is_store())
+            let source = if needs_link && !member.address.is_store() {
+                Source::Link
+            } else {
+                let is_voter =
+                    |link: &LinkStatus| snapshot.state.members.has_vote(&NodeId::new(&link.peer));
+                Source::Leader {
+                    reaches_voter: links.iter().any(|it| it.connected && is_voter(it)),
+                }
+            };
+            self.presences.of(now, name, link, source)
         };
         let mut shown = model::Member {
             name: name.to_string(),
