@@ -39,10 +39,21 @@ pub fn serve(bed: &Bed) -> Vec<SocketAddr> {
 
 /// Sends a request without a body.
 pub fn ask(server: SocketAddr, method: &str, path: &str) -> io::Result<Answer> {
+    exchange(server, &format!("{method} {path}"), "\r\n")
+}
+
+/// The same with a body.
+pub fn post(server: SocketAddr, path: &str, body: &str) -> io::Result<Answer> {
+    let rest = format!("Content-Length: {}\r\n\r\n{body}", body.len());
+    exchange(server, &format!("POST {path}"), &rest)
+}
+
+/// `rest` follows the usual headers.
+fn exchange(server: SocketAddr, line: &str, rest: &str) -> io::Result<Answer> {
     let mut stream = TcpStream::connect_timeout(&server, PATIENCE)?;
     stream.set_read_timeout(Some(PATIENCE))?;
-    let head = format!("{method} {path} HTTP/1.1\r\nHost: {server}\r\nConnection: close\r\n\r\n");
-    stream.write_all(head.as_bytes())?;
+    let request = format!("{line} HTTP/1.1\r\nHost: {server}\r\nConnection: close\r\n{rest}");
+    stream.write_all(request.as_bytes())?;
     let mut text = String::new();
     stream.read_to_string(&mut text)?;
     parse(&text).ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, text))

@@ -192,6 +192,46 @@ fn a_record_can_be_in_an_etcd_that_asks_for_a_client_certificate() {
 }
 
 #[test]
+fn an_etcd_with_users_names_what_the_credentials_lack() {
+    let Some((_etcd, address)) = start_etcd(&["--bcrypt-cost=4"]) else { return };
+    let place = Place::parse(&address).expect("an address");
+    for (path, body) in [
+        ("user/add", r#"{"name": "root", "password": "secret"}"#),
+        ("user/add", r#"{"name": "guest", "password": "secret"}"#),
+        ("role/add", r#"{"name": "root"}"#),
+        ("user/grant", r#"{"user": "root", "role": "root"}"#),
+        ("enable", "{}"),
+    ] {
+        let answer = http::post(
+            place.host().parse().expect("an IP address"),
+            &format!("/v3/auth/{path}"),
+            body,
+        );
+        assert_eq!(answer.expect("it answers").status, 200, "{path}");
+    }
+    let write = |text: Option<&str>| {
+        let credentials = text.map(|text| Credentials::parse(text, Kind::Etcd).expect("valid"));
+        let client = Client::new(place.clone(), credentials, &[]).expect("a client");
+        run(async {
+            client.read().await?;
+            client.swap(None, b"text").await
+        })
+    };
+    for (text, wanted) in [
+        (None, "asks for credentials"),
+        (Some("user = root\npassword = guess"), "the user or the password"),
+        (Some("user = guest\npassword = secret"), "grant-permission --prefix"),
+    ] {
+        let result = write(text);
+        assert!(
+            matches!(&result, Err(Failure::Refused(why)) if why.contains(wanted)),
+            "{result:?}"
+        );
+    }
+    assert!(matches!(write(Some("user = root\npassword = secret")), Ok(Swap::Done(_))));
+}
+
+#[test]
 fn an_etcd_that_is_full_is_named_with_the_remedy() {
     let Some((_etcd, address)) = start_etcd(&["--quota-backend-bytes=1"]) else { return };
     let client = Client::new(Place::parse(&address).expect("an address"), None, &[]);
