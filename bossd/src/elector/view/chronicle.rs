@@ -139,13 +139,11 @@ impl Chronicle {
         }
     }
 
-    /// Records that the boss of this epoch, which this node has lost from sight, still acted at this time.
-    pub(super) fn acted_unseen(&mut self, epoch: u64, at: Moment) {
-        let Some(since) = self.unseen_until.or(self.without) else { return };
-        let at = since.latest(at);
-        self.unseen_until = Some(at);
+    /// Records that another member follows the boss of this epoch, while this node sees none.
+    pub(super) fn acts_unseen(&mut self, now: Moment, epoch: u64) {
+        self.unseen_until = self.without.and(Some(now));
         if let Some(seen) = self.seen.get_mut(&epoch) {
-            seen.last = seen.last.latest(at);
+            seen.last = now;
         }
     }
 

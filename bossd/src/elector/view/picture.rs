@@ -391,28 +391,10 @@ impl Background {
         if me.is_some_and(|me| !me.kind.votes()) && snapshot.promise_left == Span::ZERO {
             snapshot.leader.take_if(|leader| *leader != snapshot.me);
         }
-        if let Some((epoch, at)) = self.unseen_boss(now, &snapshot, &links) {
-            self.chronicle.acted_unseen(epoch, at);
+        if let Some(reported) = self.reported_boss(now, &snapshot, &links) {
+            self.chronicle.acts_unseen(now, reported.epoch);
         }
         self.picture(now, snapshot, links)
-    }
-
-    /// Returns the epoch of a boss that this node is cut off from, and its last sign of life: the report of
-    /// another member, or the renewal of its promise in the store.
-    fn unseen_boss(
-        &self,
-        now: Moment,
-        snapshot: &Snapshot,
-        links: &[LinkStatus],
-    ) -> Option<(u64, Moment)> {
-        if let Some(reported) = self.reported_boss(now, snapshot, links) {
-            return Some((reported.epoch, now));
-        }
-        let (to, renewed) = self.store.as_ref()?.view.promise.as_ref()?;
-        let last =
-            snapshot.state.history.last().filter(|it| it.node == *to && *to != snapshot.me)?;
-        let is_cut_off = links.iter().any(|link| link.peer == to.as_str() && !link.connected);
-        is_cut_off.then(|| (last.epoch.0, now.minus(*renewed)))
     }
 
     fn picture(&self, taken: Moment, snapshot: Snapshot, links: Vec<LinkStatus>) -> Picture {

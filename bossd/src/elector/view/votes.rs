@@ -27,7 +27,7 @@ pub(super) fn advice(status: &Status) -> Option<String> {
         return about_number(quorum.voters);
     }
     if former_cluster(status).is_some() || status.reported_boss.is_some() {
-        // That says what to do.
+        // Another finding says what to do.
         return None;
     }
     if let Some(tie) = record_of_former_servers(status) {

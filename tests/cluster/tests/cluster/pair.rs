@@ -267,6 +267,8 @@ fn an_observer_that_reaches_both_servers_learns_of_the_cut_between_them() {
         assert!(tie(status)?.connected, "{status:?}");
         Some(())
     });
+    store.set(Mood::Away);
+    bed.until("the loss of the store", |seen| (!tie(seen[2].status()?)?.connected).then_some(()));
 }
 
 #[test]

@@ -49,11 +49,8 @@ fn the_time_in_which_a_boss_acted_out_of_sight_is_no_time_without_a_boss() {
     let mut chronicle = Chronicle::new(WALL);
     let state = state(&[7, 8]);
     look(&mut chronicle, at(0), WALL, Some(7), &state);
-    chronicle.acted_unseen(7, at(1_000));
     look(&mut chronicle, at(10_000), WALL + 10, None, &state);
-    for ms in [42_000, 9_000] {
-        chronicle.acted_unseen(7, at(ms));
-    }
+    chronicle.acts_unseen(at(42_000), 7);
     look(&mut chronicle, at(53_000), WALL + 53, Some(8), &state);
     let told = chronicle.tell(at(60_000), "web", "beta", &state).entries;
     assert_eq!((told[0].without_boss_ms, told[1].acted_ms), (Some(11_000), Some(42_000)));

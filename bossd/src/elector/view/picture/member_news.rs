@@ -58,7 +58,7 @@ impl Background {
         self.healths.of(voter).is_some_and(|it| it.voters.iter().any(|name| name == other.as_str()))
     }
 
-    fn has_alarm(&self, member: &NodeId, is_it: impl Fn(&str) -> bool) -> bool {
+    pub(super) fn has_alarm(&self, member: &NodeId, is_it: impl Fn(&str) -> bool) -> bool {
         self.healths.of(member).is_some_and(|it| it.alarms.iter().any(|alarm| is_it(&alarm.text)))
     }
 

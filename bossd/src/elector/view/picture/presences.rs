@@ -27,9 +27,10 @@ pub(super) struct Presences {
 pub(super) enum Source {
     Link,
     /// Both are observers, or that member is a store. Without a leader, its last report holds while this
-    /// node reaches any voter. Otherwise each failover would report healthy members as lost.
+    /// node reaches a voter that does not contradict it. Otherwise each failover would report healthy
+    /// members as lost.
     Leader {
-        reaches_voter: bool,
+        has_backing: bool,
     },
 }
 
@@ -132,8 +133,8 @@ impl Presences {
             let before = absence.for_ms.map(|ms| Span::from_millis(1).times(ms));
             Some((absence.left, before.map(|before| before.plus(told.at.elapsed(now)))))
         });
-        if let Source::Leader { reaches_voter } = source
-            && self.told.as_ref().is_some_and(|told| told.is_current || reaches_voter)
+        if let Source::Leader { has_backing } = source
+            && self.told.as_ref().is_some_and(|told| told.is_current || has_backing)
             && absence.is_none()
         {
             return (Presence::Connected, None);
@@ -194,7 +195,7 @@ mod tests {
         let mut presences = Presences::default();
         let of = |presences: &Presences, needs_link| {
             let source =
-                if needs_link { Source::Link } else { Source::Leader { reaches_voter: false } };
+                if needs_link { Source::Link } else { Source::Leader { has_backing: false } };
             presences.of(now, &beta, None, source)
         };
         assert_eq!(of(&presences, true), (Presence::Lost, None));
@@ -207,7 +208,7 @@ mod tests {
         assert_eq!(of(&presences, true), (Presence::Lost, None), "voters have connections");
         presences.lost(&alpha);
         assert_eq!(of(&presences, false), (Presence::Lost, None), "its report is outdated");
-        let in_failover = presences.of(now, &beta, None, Source::Leader { reaches_voter: true });
+        let in_failover = presences.of(now, &beta, None, Source::Leader { has_backing: true });
         assert_eq!(in_failover, (Presence::Connected, None));
     }
 

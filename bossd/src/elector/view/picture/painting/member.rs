@@ -11,6 +11,7 @@ use crate::elector::peers::health::shortened;
 use crate::elector::view::picture::Background;
 use crate::elector::view::picture::healths::REPORTS_WITHIN;
 use crate::elector::view::picture::presences::Source;
+use crate::elector::view::posture::denies_store;
 use crate::elector::view::store_status;
 use crate::elector::view::versions::FIRST;
 use crate::elector::view::votes::{CANNOT_WRITE, OTHER_STATE};
@@ -72,10 +73,9 @@ impl Background {
             let source = if needs_link && !member.address.is_store() {
                 Source::Link
             } else {
-                let is_voter =
-                    |link: &LinkStatus| snapshot.state.members.has_vote(&NodeId::new(&link.peer));
+                let mut connected = links.iter().filter(|link| link.connected);
                 Source::Leader {
-                    reaches_voter: links.iter().any(|it| it.connected && is_voter(it)),
+                    has_backing: connected.any(|link| self.backs(&link.peer, name, snapshot)),
                 }
             };
             self.presences.of(now, name, link, source)
@@ -142,6 +142,13 @@ impl Background {
             store_status::complete(&mut shown, self.store.as_ref(), snapshot);
         }
         shown
+    }
+
+    /// Returns whether `peer` is a voter that does not contradict a leader's last report about `name`.
+    fn backs(&self, peer: &str, name: &NodeId, snapshot: &Snapshot) -> bool {
+        let voter = NodeId::new(peer);
+        snapshot.state.members.has_vote(&voter)
+            && !self.has_alarm(&voter, |alarm| denies_store(alarm, peer, name.as_str()))
     }
 
     /// Returns why a connected member's vote does not count.
