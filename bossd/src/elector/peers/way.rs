@@ -195,7 +195,8 @@ pub(super) fn unexplained(peer: &str) -> String {
 }
 
 fn link_trouble(from: IpAddr, here: &[OwnEnd]) -> Option<String> {
-    if here.is_empty() {
+    // The loopback interface has all of 127.0.0.0/8, but lists only one address.
+    if here.is_empty() || from.is_loopback() {
         return None;
     }
     match here.iter().find(|own| own.ip == from) {
@@ -232,6 +233,7 @@ mod tests {
         let unknown = told(PEER, OWN, None, true);
         assert!(unknown.starts_with(&unexplained("beta")), "{unknown}");
         assert!(unknown.contains("no longer has the address beta.example:26770"), "{unknown}");
+        assert!(told(loopback, loopback, None, true).starts_with(&unexplained("beta")));
         let words = [
             (told(PEER, OWN, None, false), "the network link of this server is down (eth0)"),
             (told(PEER, PEER, None, true), "has lost its own address 192.0.2.2"),
