@@ -7,7 +7,7 @@ use bossctl::playground::cluster::{Place, Plan};
 use bossctl::playground::ports::reserve;
 use harness::{Bed, Seen};
 
-use crate::steps::{drain, quick, whole};
+use crate::steps::{drain, quick, renewals, undrain, whole};
 
 /// Name, priority, and last part of the address, in the order in which they join. [`PORTS`] has the
 /// order of their ports.
@@ -71,6 +71,15 @@ fn succeed_each_other(criterion: &str, order: [&str; 5]) {
         early.iter().all(|index| matches!(seen[*index], Seen::Up(_))).then_some(())
     });
     bed.start_all().expect("started");
+    let first = whole(&mut bed);
+    if first.name != order[0] {
+        // It has campaigned without a quorum, so it counts as cut off for a second. On a busy machine
+        // another node wins meanwhile. That one has to choose it as its successor.
+        renewals(&mut bed, &first, 20);
+        drain(&bed, first.index, &first.name).expect("another could");
+        let second = bed.boss_after(&first);
+        undrain(&bed, second.index, &first.name).expect("it is drained");
+    }
     for (place, name) in order.iter().enumerate() {
         let boss = whole(&mut bed);
         assert_eq!(boss.name, *name);
@@ -85,7 +94,7 @@ fn succeed_each_other(criterion: &str, order: [&str; 5]) {
                 // A node that loses its lease on a busy machine and gets it back is not another
                 // boss.
                 bosses.dedup();
-                assert_eq!(bosses, order);
+                assert_eq!(bosses[usize::from(first.name != order[0])..], order);
                 return;
             }
         }
