@@ -55,6 +55,7 @@ impl Node {
         self.own_term(if self.hard.state.is_unborn() { next.max(self.first_term) } else { next })
     }
 
+    /// [`Self::term_of`] for this node.
     pub(crate) fn own_term(&self, least: Term) -> Term {
         self.term_of(&self.me, least)
     }

@@ -113,9 +113,9 @@ impl Oracle {
         }
     }
 
-    /// A store has lost a vote, so a term, an epoch or a version may come twice.
+    /// A store has lost a vote, so an epoch or a version may be lower than the last. No term may come twice
+    /// (N12).
     pub(crate) fn forget_order(&mut self) {
-        self.leaders.clear();
         (self.last_epoch, self.committed) = Default::default();
     }
 

@@ -4,7 +4,7 @@
 //! with `store hashes` equal contents have equal tags. `expect store promise=alpha writes<=3` looks at the
 //! promise in the record and at the writes since the last `mark`. `run until store written` waits for one.
 //! `store reload HOST` is a reload of that host. `expect store usable=alpha unusable=beta` says which hosts
-//! count on the vote of the record. After `store excused`, the terms that a restore has lost may come again.
+//! count on the vote of the record. After `store excused`, epochs and versions may go back.
 //!
 //! Until `store back`, `store mute HOST` loses the answers to that host, `store reads HOST` fails its writes,
 //! and `store hold HOST` keeps them on their way. `store land` carries out those that were kept.
