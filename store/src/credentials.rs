@@ -114,7 +114,7 @@ fn signature(text: &str) -> Result<String, String> {
     if !query.split('&').any(|pair| pair.starts_with("sig=")) {
         return Err(
             "sas has no part sig=: copy the whole signature, or write a key of the account \
-                    as account-key"
+             as account-key"
                 .to_owned(),
         );
     }
@@ -173,11 +173,12 @@ fn entry<'a>(
                     certificate"
             .to_owned());
     };
-    // The variables of the AWS tools have the same names in capitals.
+    // As in a file for a shell.
     let name = name.strip_prefix("export ").map_or(name, str::trim_start);
     if name == "account-name" {
         return Err("remove account-name: the address names the account".to_owned());
     }
+    // The variables of the AWS tools have the same names in capitals.
     let Some(known) = names.iter().find(|known| known.eq_ignore_ascii_case(name)) else {
         let nearest = names.iter().min_by_key(|known| distance(known, name)).unwrap_or(&"");
         // Anything else may be a key that stands alone and ends with `=`. It must not get into a

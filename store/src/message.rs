@@ -100,7 +100,7 @@ impl Response {
             ),
             (_, "InvalidObjectState" | "BlobArchived") => format!(
                 "an object was moved to an archive ({said}): end the lifecycle rule. Then, while both \
-                 servers run, delete the record and the objects KEY.check-*, and run `bossctl reload`"
+                 servers are connected, delete the record and the objects KEY.check-*, and run `bossctl reload`"
             ),
             (_, "InvalidResourceName" | "InvalidBucketName") => format!(
                 "no bucket or container can have this name ({said}): use lower-case letters, digits \
@@ -109,7 +109,7 @@ impl Response {
             (_, "AuthorizationPermissionMismatch" | "AuthorizationResourceTypeMismatch") => {
                 format!(
                     "the credentials lack a permission ({said}): a shared access signature must allow \
-                 reading and writing in the whole container. {RELOAD}"
+                     reading and writing in the whole container. {RELOAD}"
                 )
             }
             (_, "AuthenticationFailed" | "AuthorizationFailure") => format!(
@@ -118,7 +118,7 @@ impl Response {
             ),
             (429, _) | (_, "SlowDown" | "ServerBusy") => {
                 return Failure::Unknown(format!(
-                    "the store limits the requests ({said}): if that lasts, use a bucket of its own"
+                    "the store limits the requests ({said}): if that lasts, see what else uses it"
                 ));
             }
             (300..=399, "") => format!(
