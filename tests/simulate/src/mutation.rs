@@ -25,11 +25,11 @@ const FOR_EVERY_RULE: u64 = 600;
 /// second boss is then the operator's own doing. The members (M1 to M8) change in few worlds, too
 /// few to notice each of their mutants in time, and so do checks that fail in turn (H6). No operator
 /// errs about a demote by hand (X7). Most mutants of the roles (G3 to G5) need a rare order of events, or
-/// cost only time. N10 and N12 decide something only if a store breaks its word, and N3's comparison of versions
-/// only if a write lands between a pre-vote and its vote. The scripts `confirm_alive`, `member_*`,
+/// cost only time. N10 decides something only if a store breaks its word, and N3's comparison of versions only
+/// if a write lands between a pre-vote and its vote. The scripts `confirm_alive`, `member_*`,
 /// `no_ping_pong`, `demote_again`, `role_*` and `store_*` notice them. A boss that hands over before its
 /// first result breaks no property; `boss_without_result` notices that.
-const OUTSIDE: [Broken; 26] = [
+const OUTSIDE: [Broken; 25] = [
     Broken::Core(Mutant::V7BelievesForEver),
     Broken::Core(Mutant::R1IgnoresUnpromised),
     Broken::Core(Mutant::M1ChangesUncommitted),
@@ -53,7 +53,6 @@ const OUTSIDE: [Broken; 26] = [
     Broken::Core(Mutant::G5IgnoresMark),
     Broken::Core(Mutant::N3IgnoresVersion),
     Broken::Core(Mutant::N10TrustsTheStore),
-    Broken::Core(Mutant::N12SharesTerms),
     Broken::Core(Mutant::X7TrustsAnyEpoch),
     Broken::Core(Mutant::X7TrustsTooEarly),
 ];

@@ -50,12 +50,12 @@ impl Oracle {
             term: node.term(),
             voted_for: node.voted_for(),
             has_lease: self.leases.withholds(host, at),
+            odd: promises::has_odd_terms(&node.state().members),
         };
         let heard = heard.map(|heard| promises::Heard {
             from: heard.from,
             envelope: heard.envelope,
             before: heard.before,
-            has_record: node.state().members.store().is_some(),
             // Section 6: a leader that this node had not bound may bring the version that binds it.
             counts: heard.counts || has_adopted(&here.name, node, heard.envelope),
             // The promise of the node's current state. It may have promised more.

@@ -2,7 +2,9 @@
 //! the node accepted it (its term shows that), its own clocks at that moment, and every vote that
 //! it gives. A promise that ended early, or that was replaced, is tracked by the same rules.
 
-use election::{Envelope, HardState, Incarnation, Message, Moment, NodeId, Span, Term, VoteKind};
+use election::{
+    Envelope, HardState, Incarnation, Members, Message, Moment, NodeId, Span, Term, VoteKind,
+};
 use world::HostId;
 
 use super::Verdict;
@@ -39,6 +41,22 @@ pub(super) struct Voter<'a> {
     pub(super) voted_for: Option<&'a NodeId>,
     /// V2: the node has a lease that is not over by both clocks.
     pub(super) has_lease: bool,
+    /// N12: the server that has the odd terms, if the node's members are a pair.
+    pub(super) odd: Option<&'a NodeId>,
+}
+
+/// N12: returns the first by name of two servers whose third vote is a record.
+pub(super) fn has_odd_terms(members: &Members) -> Option<&NodeId> {
+    let (store, _) = members.store()?;
+    let servers = || members.voting().filter(|name| *name != store);
+    servers().min().filter(|_| servers().count() == 2)
+}
+
+impl Voter<'_> {
+    /// N12: returns whether a candidate may ask for this term.
+    fn allows(&self, candidate: &NodeId, term: Term) -> bool {
+        self.odd.is_none_or(|odd| (odd == candidate) == (term.0 % 2 == 1))
+    }
 }
 
 /// A message that reached the node.
@@ -54,8 +72,6 @@ pub(super) struct Heard<'a> {
     pub(super) promise: Span,
     /// The host that Confirmed names.
     pub(super) about: Option<HostId>,
-    /// N12: the node's members include a record, so a handover may skip a term.
-    pub(super) has_record: bool,
 }
 
 impl Promises {
@@ -95,6 +111,9 @@ impl Promises {
         }
         let for_itself = candidate == voter.name;
         let (name, term) = (voter.name, voter.term);
+        if for_itself && !voter.allows(name, term) {
+            return Err(format!("N12: {name} asks for {term}, a term of the other server"));
+        }
         if voter.has_lease && !for_itself {
             return Err(format!("9.9: {name} votes for {candidate} in {term} in its lease (V2)"));
         }
@@ -102,13 +121,17 @@ impl Promises {
             return Ok(None);
         }
         let Some(heard) = heard else { return Err(promise.is_broken(&voter, candidate)) };
+        // V4: the term of a handover is the candidate's next one.
+        let is_next = |led: Term| {
+            let skips = !voter.allows(candidate, led.next());
+            term == if skips { led.next().next() } else { led.next() }
+        };
+        let is_handed_over = |led| is_next(led) && promise.is_handed_over(heard, led);
         let (allowed, rule) = match &heard.envelope.message {
             // From the node to which the promise was made.
-            Message::TakeOver { .. } if for_itself => {
-                (promise.is_handed_over(heard, heard.envelope.term, term), None)
-            }
+            Message::TakeOver { .. } if for_itself => (is_handed_over(heard.envelope.term), None),
             Message::Vote { kind: VoteKind::Handover { term: led, .. }, .. } if !for_itself => {
-                (promise.is_handed_over(heard, *led, term), Some(Rule::V4))
+                (is_handed_over(*led), Some(Rule::V4))
             }
             Message::Vote { kind: VoteKind::Refresh, .. } if !for_itself => {
                 let to = Some((heard.from, heard.envelope.incarnation));
@@ -222,8 +245,8 @@ impl Promise {
         }
     }
 
-    /// V4: the node's term is t, T is t + 1 or by N12 t + 2, and its promise is to B in t.
-    fn is_handed_over(&self, heard: Heard<'_>, led: Term, term: Term) -> bool {
+    /// V4: the node's term is t, and its promise is to B in t.
+    fn is_handed_over(&self, heard: Heard<'_>, led: Term) -> bool {
         let to = match &heard.envelope.message {
             Message::Vote { kind: VoteKind::Handover { incarnation, .. }, .. } => *incarnation,
             _ => heard.envelope.incarnation,
@@ -233,7 +256,6 @@ impl Promise {
             _ => Some(heard.from),
         };
         heard.before == led
-            && (term == led.next() || (heard.has_record && term == led.next().next()))
             && self.term == led
             && self.to.is_some_and(|promised| Some(promised) == from_it.map(|host| (host, to)))
     }
