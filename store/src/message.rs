@@ -3,6 +3,9 @@
 use crate::tls::RELOAD;
 use crate::{Failure, MOST_BYTES, Object, Swap};
 
+#[cfg(test)]
+mod tests;
+
 /// The longest error code that is shown.
 const MOST_CODE: usize = 64;
 
