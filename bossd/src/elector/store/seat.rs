@@ -133,12 +133,19 @@ impl Seat {
         self.is_missing = matches!(answer, StoreAnswer::Missing) && has_lived().is_some();
     }
 
+    /// A connection that is kept may still work with such credentials, but a failover can need a new one.
+    fn expired(&self) -> Option<&'static str> {
+        let is_over = self.expiry.is_some_and(|expiry| expiry.is_over(clock::wall_s()));
+        is_over.then_some("the credentials have expired, if the clock of this server is right")
+    }
+
     /// Returns what the status shows. `trouble` is what an operator has to correct first.
     pub(super) fn report(&mut self, now: Moment, trouble: Option<String>) -> StoreFacts {
         let mut view = self.proxy.as_ref().map_or_else(StoreView::default, |proxy| proxy.view(now));
         let unknown = || self.fitness.trouble().map(str::to_owned);
         // A leader that uses the record writes it all the time.
-        let refused = self.trial.trouble().filter(|_| !view.leads_by_it).map(str::to_owned);
+        let refused = self.trial.trouble().or_else(|| self.expired());
+        let refused = refused.filter(|_| !view.leads_by_it).map(str::to_owned);
         let cannot_write = refused.is_some();
         view.trouble = trouble.or(view.trouble).or(refused).or_else(unknown);
         let unfit = self.fitness.unfit();

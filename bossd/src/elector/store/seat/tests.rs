@@ -50,6 +50,21 @@ fn a_store_is_used_only_while_its_last_check_has_succeeded() {
 }
 
 #[test]
+fn a_server_does_not_count_on_credentials_that_have_expired() {
+    let (mut node, mut seat) = (beta(), seat());
+    seat.handle(&mut node, StoreResult::Checked(Ok(verdict(None))));
+    for (end, is_over) in [("2999-01-01", false), ("2020-01-01", true), ("2999-01-01", false)] {
+        let text = format!("sas = se={end}&sig=x");
+        let credentials = ::store::Credentials::parse(&text, ::store::Kind::Azure).expect("valid");
+        seat.handle(&mut node, StoreResult::Opened(credentials.expiry()));
+        let facts = seat.report(clock::now(), None);
+        assert_eq!(facts.cannot_write, is_over, "{end}");
+        assert_eq!(facts.view.trouble.is_some_and(|why| why.contains("expired")), is_over, "{end}");
+        assert!(seat.proxy.is_some(), "the election still tries: the clock may be wrong");
+    }
+}
+
+#[test]
 fn a_new_server_tries_a_write_an_hour_after_its_first_check() {
     let (mut node, mut seat) = (beta(), seat());
     seat.handle(&mut node, StoreResult::Recalled(None));
