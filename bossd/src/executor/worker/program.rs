@@ -30,7 +30,7 @@ use super::{MARK, pause};
 use crate::account::{Account, Ids};
 use crate::clock;
 use crate::executor::environs::Environs;
-use crate::executor::runner::tree::orphans::orphans;
+use crate::executor::runner::tree::orphans::{ProgramTree, orphans};
 use crate::executor::runner::tree::{Spared, SparedGuard};
 use crate::hooks::plan::PATH;
 use crate::hooks::trust;
@@ -144,6 +144,14 @@ async fn run_with(
         }),
     };
     let group = started.as_ref().ok().and_then(|(child, _)| child.id());
+    // A child of `su -` has neither the group nor the mark. Only its parent shows whose it is, and
+    // only before that parent has ended.
+    let below = Cell::new(None);
+    let cut = pin!(async {
+        let cut = cut.await;
+        below.set(group.map(ProgramTree::of));
+        cut
+    });
     let (outcome, survivor) = match started {
         Ok((mut child, guard)) => {
             if let (Some(follower), Some(pid)) = (follower, child.id()) {
@@ -157,6 +165,11 @@ async fn run_with(
         Err(why) => (Err(why), None),
     };
     let (left, had_orphans) = end_left(program, spared, group, survivor).await;
+    if let Some(below) = below.take() {
+        for pid in below.kill(spared).await.into_iter().filter(|pid| !left.contains(pid)) {
+            hold(pid, spared.spare(pid.cast_unsigned()));
+        }
+    }
     let OutputSoFar { lines, printed, .. } = said.into_inner();
     let took = begun.elapsed(clock::now());
     Run { outcome, took, said: lines.into(), printed, left, had_orphans }

@@ -3,6 +3,7 @@
 use std::sync::atomic::{AtomicU32, Ordering};
 
 use super::*;
+use crate::executor::bench::eventually;
 use crate::executor::runner::tree::Watched;
 
 /// Each program has its own mark.
@@ -52,6 +53,24 @@ async fn a_program_that_hangs_floods_or_does_not_exist_is_named() {
     let run = super::run(&stranger, &Spared::default(), std::future::pending()).await;
     let why = "cannot start: there is no user nobody-has-this-name";
     assert_eq!(run.outcome, Err(why.to_owned()));
+}
+
+/// `su -` starts its command so.
+#[tokio::test]
+async fn a_program_that_is_cut_off_ends_with_a_child_that_has_its_own_session_and_environment() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let file = directory.path().join("pid");
+    let script = format!("env -i setsid sh -c 'echo $$ >{}; exec sleep 60' & wait", file.display());
+    let pid = || std::fs::read_to_string(&file).ok()?.trim().parse().ok();
+    let mut child = None;
+    let cut = async {
+        eventually(|| pid().is_some()).await;
+        child = pid().and_then(Watched::of);
+        Interruption::Stop
+    };
+    assert!(ended(&script, cut).await.outcome.is_err());
+    let child = child.expect("it has run");
+    eventually(|| !child.lives()).await;
 }
 
 #[tokio::test]
