@@ -195,10 +195,17 @@ async fn run(
         Ok(()) => Ok(Some(output)),
         // A shell ends with status 1 for many reasons, but not without a word.
         Err(_) if status == Some(1) && output.is_empty() && run.said.is_empty() => Ok(None),
-        Err(why) if run.said.is_empty() => Err(why),
-        // Programs such as psql follow an error with its place or a hint.
-        Err(why) => Err(format!("{why}: {}", run.said.join(" "))),
+        Err(why) if status == Some(1) => Err(format!(
+            "{}; status 1 is an answer only without any output",
+            with_words(why, &run.said)
+        )),
+        Err(why) => Err(with_words(why, &run.said)),
     }
+}
+
+/// Programs such as psql follow an error with its place or a hint, so all last lines count.
+fn with_words(why: String, said: &[String]) -> String {
+    if said.is_empty() { why } else { format!("{why}: {}", said.join(" ")) }
 }
 
 #[cfg(test)]
@@ -247,7 +254,7 @@ mod tests {
         assert_eq!(answer(2, filter).await, Ok(Some(b"7\ntext\n".to_vec())));
         for (number, (script, why)) in (3..).zip([
             ("printf 'wait\\nno table\\nLINE 1\\n  ^\\n' >&2; exit 3", "3: no table LINE 1 ^"),
-            ("echo 7; exit 1", "exit status: 1"),
+            ("echo 7; exit 1", "exit status: 1; status 1 is an answer only without any output"),
             ("echo no connection >&2; exit 1", "exit status: 1: no connection"),
             ("exit 2", "exit status: 2"),
             ("kill -9 $$", "signal: 9"),

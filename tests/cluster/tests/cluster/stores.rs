@@ -348,6 +348,22 @@ fn postgresql_gets_only_durable_writes_with_a_content() {
     assert_eq!(postgres.swap("1", "other"), Some(0));
 }
 
+/// After an upgrade of the C library, PostgreSQL warns each client of its collation.
+#[test]
+fn a_warning_of_postgresql_does_not_turn_an_answer_into_an_error() {
+    let Some(postgres) = start_postgres() else { return };
+    postgres.ask("ALTER ROLE boss SET client_min_messages = debug5").expect("valid SQL");
+    let read = || {
+        let output = Command::new(&postgres.example).args(["web", "read"]).output();
+        let output = output.expect("it can be run");
+        (output.status.code(), String::from_utf8_lossy(&output.stderr).into_owned())
+    };
+    assert_eq!(read(), (Some(1), String::new()));
+    postgres.ask("DROP TABLE boss_record").expect("valid SQL");
+    let (code, said) = read();
+    assert!(code == Some(2) && said.contains("\"boss_record\" does not exist"), "{said}");
+}
+
 /// A standby is such a database.
 #[test]
 fn a_postgresql_that_cannot_write_is_not_read() {
