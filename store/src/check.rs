@@ -43,7 +43,8 @@ pub struct Figures {
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Unfit {
     #[error(
-        "this store ignores If-Match (Garage does): use etcd, S3, Azure or a witness on any machine"
+        "this store ignores If-Match (Garage does): use etcd, S3, Azure or a witness on any machine. \
+         If it is a program, that must compare the version"
     )]
     IgnoresCondition,
     #[error(
@@ -62,6 +63,11 @@ pub enum Unfit {
          was told. Is there a proxy in between? Use the address of the store itself"
     )]
     RenamesTags,
+    #[error(
+        "this store cannot be a witness: it returns other bytes than were written. A program or a \
+         proxy must keep the content exactly, with its line ends, and add nothing"
+    )]
+    ChangesContent,
     #[error(
         "something else writes to the object of this check: wait until the other check has ended, \
          and try again"
@@ -82,7 +88,8 @@ impl Unfit {
             Self::IgnoresCondition
             | Self::SeveralWinners(_)
             | Self::Forgets
-            | Self::RenamesTags => true,
+            | Self::RenamesTags
+            | Self::ChangesContent => true,
             Self::Disturbed | Self::Unreachable(_) | Self::NoAnswer(_) => false,
         }
     }
@@ -125,8 +132,10 @@ impl<S: Store + 'static> Check<S> {
             match self.read().await? {
                 Some(object) if object == written => tag = object.tag,
                 Some(object) if object.bytes == written.bytes => return Err(Unfit::RenamesTags),
-                Some(object) if object.tag != tag => return Err(Unfit::Disturbed),
-                _ => return Err(Unfit::Forgets),
+                Some(object) if object.tag == tag => return Err(Unfit::Forgets),
+                Some(object) if object.tag == written.tag => return Err(Unfit::ChangesContent),
+                Some(_) => return Err(Unfit::Disturbed),
+                None => return Err(Unfit::Forgets),
             }
         }
         Ok(tag)
@@ -244,7 +253,7 @@ impl<S: Store + 'static> Check<S> {
     fn figures(mut self) -> Figures {
         self.times.sort_unstable();
         let longest = self.times.last().copied().unwrap_or_default();
-        let racers = self.racers.iter().sum::<usize>() / self.racers.len();
+        let racers = self.racers.iter().sum::<usize>().div_ceil(self.racers.len());
         Figures { typical: self.times[self.times.len() / 2], longest, racers }
     }
 }

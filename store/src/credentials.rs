@@ -167,6 +167,13 @@ fn entry<'a>(
     if line.starts_with('[') {
         return Err("only the profile [default] can be in this file".to_owned());
     }
+    if line.starts_with('{') {
+        return Err(
+            "this is JSON, but the file needs lines `name = value`. For Google, create an \
+                    HMAC key of the service account, and write it as access-key and secret"
+                .to_owned(),
+        );
+    }
     let Some((name, value)) = line.split_once('=').map(|(name, value)| (name.trim(), value.trim()))
     else {
         return Err("this is not `name = value`: correct it, or remove it if it is text around a \

@@ -105,6 +105,18 @@ impl Response {
                 "an object was moved to an archive ({said}): end the lifecycle rule. Then, while both \
                  servers are connected, delete the record and the objects KEY.check-*, and run `bossctl reload`"
             ),
+            (
+                _,
+                "RetentionPolicyNotMet"
+                | "BlobImmutableDueToPolicy"
+                | "BlobImmutableDueToLegalHold",
+            ) => format!(
+                "the store does not let an object be replaced ({said}): use a bucket or container \
+                 without a retention policy or a hold"
+            ),
+            (_, "AccountProblem" | "UserProjectAccountProblem" | "AccountIsDisabled") => format!(
+                "the store has blocked the account ({said}): look at its billing, or ask its provider"
+            ),
             (_, "InvalidResourceName" | "InvalidBucketName") => format!(
                 "no bucket or container can have this name ({said}): use lower-case letters, digits \
                  and hyphens"

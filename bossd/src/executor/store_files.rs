@@ -12,7 +12,7 @@ use super::tls_files::read_file;
 use crate::account::Account;
 use crate::clock;
 use crate::config::{self, Attach, Config, StoreConfig};
-use crate::hooks::{access, startable};
+use crate::hooks::{access, startable, trust};
 use crate::ipc::store::StoreFiles;
 use crate::state::settings_copy;
 use crate::tls::TlsError;
@@ -92,7 +92,7 @@ pub fn check(config: &Config) -> Result<Option<String>, String> {
     let warning = expiry_warning(config, credentials.as_ref())?;
     check_client(&place, credentials, &files)?;
     let user = config.store.as_ref().and_then(|section| section.user.as_ref());
-    if let (Some(path), Some(user)) = (place.program().and_then(|argv| argv.first()), user) {
+    if let Some(path) = place.program().and_then(|argv| argv.first()) {
         check_user(Path::new(path), user)?;
     }
     Ok(warning)
@@ -128,13 +128,18 @@ fn check_authorities(config: &Config) -> Result<(), String> {
     store::check_authorities(&place, &pem).map_err(|why| format!("{}: {why}", file.display()))
 }
 
-/// Returns why this user could not run the program of a store.
-fn check_user(program: &Path, user: &Account) -> Result<(), String> {
+/// Returns why this user could not run the program of a store. Without one it has the rights of bossd, so
+/// no other user may be able to change it.
+fn check_user(program: &Path, user: Option<&Account>) -> Result<(), String> {
+    let trusted = || {
+        trust::check(program).map_err(|why| format!("the program of the store cannot run: {why}"))
+    };
+    let Some(user) = user else { return trusted() };
     let wrong =
         |why: String| format!("the program of the store cannot run: {why}; see [store] user");
     let ids = user.find().map_err(|why| wrong(why.to_string()))?;
     if ids.uid.is_root() {
-        return Ok(());
+        return trusted();
     }
     access::check_program(program, user, ids).map_err(|why| wrong(why.to_string()))
 }
@@ -330,6 +335,10 @@ mod tests {
         fs::set_permissions(&private, fs::Permissions::from_mode(0o700)).expect("ours");
         let why = as_user(&private.display().to_string(), "nobody").expect_err("it is closed");
         assert!(why.contains("chmod") && why.contains("[store] user"), "{why}");
+        let as_bossd = || check(&config(&format!("run:{} web", private.display()), ""));
+        assert_eq!(as_bossd(), Ok(None));
+        fs::set_permissions(&private, fs::Permissions::from_mode(0o777)).expect("ours");
+        assert!(as_bossd().is_err_and(|why| why.contains("cannot run") && why.contains("chmod")));
     }
 
     #[test]

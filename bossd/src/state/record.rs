@@ -57,16 +57,32 @@ pub fn other_data(bytes: &[u8]) -> Option<&'static str> {
     let is_ours = bytes.iter().zip(MAGIC.as_bytes()).all(|(found, wanted)| found == wanted);
     // A crash can leave a file full of zeros.
     let is_blank = bytes.iter().all(|byte| *byte == 0 || byte.is_ascii_whitespace());
-    (!is_ours && !is_blank).then_some(
-        "the object has data that bossd has not written: use another key. If nothing needs that data, \
-         delete the object, and run `bossctl reload` on the boss",
-    )
+    let comes_later =
+        || bytes.split(|byte| *byte == b'\n').any(|line| line.starts_with(MAGIC.as_bytes()));
+    (!is_ours && !is_blank).then(|| {
+        if comes_later() {
+            "the record comes after other text: the program of a store must print only the version \
+             and then the content"
+        } else {
+            "the object has data that bossd has not written: use another key. If nothing needs that \
+             data, delete the object, and run `bossctl reload` on the boss"
+        }
+    })
 }
 
 /// Returns the name of the cluster that a record names, without checking its signature.
 pub fn named_cluster(bytes: &[u8]) -> Option<String> {
+    owner(bytes).map(|owner| shown(&owner.cluster))
+}
+
+/// Returns whether this is the record of a cluster that has none of these ids.
+pub fn is_of_other_ids(bytes: &[u8], ids: &[ClusterId]) -> bool {
+    owner(bytes).is_some_and(|owner| !owner.has_one_of(ids))
+}
+
+fn owner(bytes: &[u8]) -> Option<OwnerDoc> {
     let body = bytes.strip_prefix(MAGIC.as_bytes())?.split(|byte| *byte == b'\n').nth(2)?;
-    serde_json::from_slice::<OwnerDoc>(body).ok().map(|owner| shown(&owner.cluster))
+    serde_json::from_slice(body).ok()
 }
 
 /// Returns the problem and its remedy if the object is the record of another cluster.
@@ -103,6 +119,13 @@ struct OwnerDoc {
     cluster_id: Id,
     #[serde(default)]
     other_ids: Vec<Id>,
+}
+
+impl OwnerDoc {
+    fn has_one_of(&self, ids: &[ClusterId]) -> bool {
+        let is_known = |id: &Id| ids.contains(&ClusterId(id.0));
+        is_known(&self.cluster_id) || self.other_ids.iter().any(is_known)
+    }
 }
 
 #[derive(Serialize, Deserialize)]
@@ -177,6 +200,9 @@ impl RecordText {
         }
         let text = std::str::from_utf8(bytes).map_err(|_| damaged("it is no text"))?;
         let (header, rest) = text.split_once('\n').unwrap_or((text, ""));
+        if header.ends_with('\r') {
+            return Err(damaged("the store or its program has changed the line ends"));
+        }
         let format = header.strip_prefix(MAGIC).and_then(|number| number.parse::<u32>().ok());
         let format = format.ok_or_else(|| damaged("it names no format"))?;
         if format > FORMAT {
@@ -193,8 +219,7 @@ impl RecordText {
         let body = body.strip_suffix('\n').ok_or_else(|| damaged("it is incomplete"))?;
         let owner: OwnerDoc =
             serde_json::from_str(body).map_err(|error| damaged(&error.to_string()))?;
-        let is_known = |id: &Id| self.ids.contains(&ClusterId(id.0));
-        if !is_known(&owner.cluster_id) && !owner.other_ids.iter().any(is_known) {
+        if !owner.has_one_of(&self.ids) {
             // A later authority gives this cluster an id that this server does not know.
             let (is_rival, why) =
                 (owner.cluster == self.cluster, other_cluster(&shown(&owner.cluster)));

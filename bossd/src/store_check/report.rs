@@ -58,8 +58,8 @@ impl CheckedStore {
         if used_by.is_some() && self.is_new {
             line(
                 "warning",
-                "this server has no state of that cluster. If the other one has none either, delete \
-                 the object before the first start, or there will be no boss",
+                "this server has no state of that cluster. If no server has one, delete the object \
+                 before the first start, or there will be no boss",
             );
         }
         let yes = if self.is_too_slow(figures) { "only with another timing" } else { "yes" };

@@ -15,7 +15,7 @@ use crate::config;
 use crate::executor::runner::tree::become_subreaper;
 use crate::names::{Found, Question};
 use crate::program_store::ProgramStore;
-use crate::state::record::{named_cluster, other_cluster, other_data};
+use crate::state::record::{is_of_other_ids, named_cluster, other_cluster, other_data};
 
 /// What the check has found.
 pub(super) struct Findings {
@@ -86,9 +86,11 @@ impl CheckedStore {
         if let Some(why) = found.as_ref().and_then(|object| other_data(&object.bytes)) {
             return Err(why.to_owned());
         }
-        let used_by = found.and_then(|object| named_cluster(&object.bytes));
+        let bytes = found.map(|object| object.bytes).unwrap_or_default();
+        let used_by = named_cluster(&bytes);
+        let has_other_authority = |ids: &Vec<_>| is_of_other_ids(&bytes, ids);
         if let (Some(own), Some(other)) = (&self.cluster, &used_by)
-            && own != other
+            && (own != other || self.new_ids.as_ref().is_some_and(has_other_authority))
         {
             return Err(other_cluster(other));
         }

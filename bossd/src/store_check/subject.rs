@@ -3,15 +3,16 @@
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
-use election::Timing;
+use election::{ClusterId, Timing};
 use store::{Credentials, Place};
 
 use crate::args::StoreChecking;
 use crate::config::{self, Config, Source, Sources};
-use crate::executor::store_files;
 use crate::executor::worker::store_program::StoreProgram;
+use crate::executor::{store_files, tls_files};
 use crate::state::own_address::with_own_address;
 use crate::state::{directory, settings_copy};
+use crate::tls::{ClusterKind, cluster_ids};
 
 /// What is checked.
 pub(super) struct CheckedStore {
@@ -31,6 +32,9 @@ pub(super) struct CheckedStore {
     pub(super) cluster: Option<String>,
     /// This server has its configuration, but has never run it except as a shadow.
     pub(super) is_new: bool,
+    /// The ids that the authorities of such a server give its cluster, if they are installed. A server with
+    /// a state may know its cluster by an earlier one.
+    pub(super) new_ids: Option<Vec<ClusterId>>,
     /// The address of the record that the running cluster has.
     pub(super) in_use: Option<String>,
 }
@@ -56,6 +60,9 @@ impl CheckedStore {
         let files = store_files::read_for(config.store.as_ref(), Some(address))?;
         let credentials = store_files::credentials(&config, &files, &place)?;
         store_files::check_client(&place, credentials.clone(), &files)?;
+        let is_new = has_cluster
+            && config.may_be_boss()
+            && directory::is_unused(&config.node.state_directory);
         Ok(Self {
             address: address.to_owned(),
             place,
@@ -68,12 +75,18 @@ impl CheckedStore {
             program: StoreProgram::at(address, &config),
             timing: config.cluster.state.timing,
             cluster: has_cluster.then(|| config.cluster.name.clone()),
-            is_new: has_cluster
-                && config.may_be_boss()
-                && directory::is_unused(&config.node.state_directory),
+            is_new,
+            new_ids: is_new.then(|| ids_of(&config)).flatten(),
             in_use,
         })
     }
+}
+
+/// Returns the ids that the authorities of this server give its cluster, outside of shadow mode.
+fn ids_of(config: &Config) -> Option<Vec<ClusterId>> {
+    let authorities = tls_files::read(&config.tls).ok()?.ca.pem;
+    let ids = cluster_ids(&authorities, &config.cluster.name, ClusterKind::Real).ok()?;
+    (!ids.is_empty()).then(|| ids.into_iter().map(ClusterId).collect())
 }
 
 /// Returns the store that the cluster has now. A command may have added or moved it.

@@ -18,6 +18,8 @@ enum Fault {
     Forgets,
     /// Has other tags for reads than for writes.
     RenamesTags,
+    /// Like a program that passes the content through a variable of the shell.
+    DropsLineEnd,
     /// Another program writes too.
     IsShared,
     /// Refuses all credentials.
@@ -42,6 +44,11 @@ impl Store for Memory {
             && self.fault == Fault::RenamesTags
         {
             object.tag.insert_str(0, "W/");
+        }
+        if let Some(object) = &mut object
+            && self.fault == Fault::DropsLineEnd
+        {
+            object.bytes.pop();
         }
         Ok(object)
     }
@@ -85,6 +92,7 @@ async fn a_store_that_breaks_its_word_is_refused_with_the_reason() {
         (Fault::Races, Unfit::SeveralWinners(32)),
         (Fault::Forgets, Unfit::Forgets),
         (Fault::RenamesTags, Unfit::RenamesTags),
+        (Fault::DropsLineEnd, Unfit::ChangesContent),
     ] {
         assert!(unfit.is_proven());
         assert_eq!(check_with(fault).await, Some(unfit));

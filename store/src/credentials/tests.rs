@@ -65,6 +65,7 @@ fn an_error_names_the_line_and_the_remedy() {
     );
     assert!(error("user =", Kind::Etcd).contains("user has no value"));
     assert!(error("account-name = a", Kind::Azure).contains("the address names the account"));
+    assert!(error("{\n  \"type\": \"service_account\"\n}", Kind::Google).contains("HMAC key"));
     assert!(error("[work]", Kind::S3).contains("only the profile [default]"));
     assert!(
         error("account-key = aGk=\nsas = x", Kind::Azure).contains("either account-key or sas")

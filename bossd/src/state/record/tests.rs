@@ -103,6 +103,19 @@ fn only_the_record_of_another_cluster_or_a_later_version_must_not_be_replaced() 
 }
 
 #[test]
+fn a_record_that_was_changed_on_its_way_names_the_change() {
+    let beta = text(Authority::new().issue("web", "beta"));
+    let written = String::from_utf8(beta.render(&record()).expect("it can sign")).expect("a text");
+    for (changed, words) in [
+        (format!("7\n{written}"), "comes after other text"),
+        (written.replace('\n', "\r\n"), "has changed the line ends"),
+    ] {
+        let why = beta.parse(changed.as_bytes(), &record().state).expect_err("it was changed").why;
+        assert!(why.contains(words) && !why.contains("delete"), "{why}");
+    }
+}
+
+#[test]
 fn a_record_counts_only_in_its_place_and_from_a_server_with_a_vote() {
     let authority = Authority::new();
     let issue = |cluster: &str, node: &str| text(authority.issue(cluster, node));

@@ -159,6 +159,17 @@ fn the_boss_replaces_a_restored_record_that_only_the_other_server_has_read() {
 }
 
 #[test]
+fn the_check_of_a_new_cluster_refuses_the_record_of_another_one_with_the_same_name() {
+    let (store, _in_use, _) = start();
+    let new = prepare(&store.address("web"));
+    with_s3_keys(&new);
+    let mut command = std::process::Command::new(harness::bossd());
+    let output = command.arg("--check-store").arg(new.node(0).config()).output().expect("it runs");
+    let said = String::from_utf8_lossy(&output.stderr);
+    assert!(!output.status.success() && said.contains("record of another cluster"), "{output:?}");
+}
+
+#[test]
 fn the_check_finds_a_store_that_only_the_cluster_lists() {
     let (_store, bed, boss) = start();
     let node = bed.node(boss.index);
