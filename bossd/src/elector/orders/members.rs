@@ -172,7 +172,8 @@ pub(super) fn done(change: &MemberChange, before: &Members) -> (String, Option<S
                 format!(
                     "{node} is the record at {address}, and gets its vote there when both servers have \
                      used it for some seconds. Until then, neither may be lost. The address was not \
-                     tried: see `bossctl status`"
+                     tried: see `bossctl status`. If the record was in another store or had another \
+                     key, delete it there when the status is SAFE"
                 )
             } else {
                 format!(
