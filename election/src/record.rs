@@ -112,6 +112,8 @@ pub struct StoreView {
     pub broke_its_word: bool,
     /// The last known promise: to which node, and the time since its write.
     pub promise: Option<(NodeId, Span)>,
+    /// How long it lasts from that write on. The timing may have changed since.
+    pub promise_lasts: Span,
     /// This leader acts by the promise in the record.
     pub leads_by_it: bool,
 }

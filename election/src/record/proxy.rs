@@ -398,6 +398,7 @@ impl Proxy {
             answered: self.answered_at.map(|at| at.elapsed(now)),
             broke_its_word: self.broken.is_some(),
             promise: promise.map(|(promise, since)| (promise.to.clone(), since.elapsed(now))),
+            promise_lasts: promise.map_or(Span::ZERO, |(promise, _)| promise.span),
             leads_by_it: self.cover.is_some() && !self.is_quiet,
             ..self.view.clone()
         }

@@ -122,7 +122,6 @@ pub(super) fn complete(member: &mut Member, facts: Option<&StoreFacts>, snapshot
     let trouble =
         (!votes).then(|| trouble.unwrap_or_else(|| without_vote(view, *is_missing).to_owned()));
     member.vote_lost = trouble.clone().filter(|_| member.connected);
-    let most = snapshot.state.timing.record_promise();
     member.store = Some(StoreStatus {
         answered_ms: member.last_seen_ms,
         took_ms: took.map(Span::as_millis),
@@ -135,7 +134,7 @@ pub(super) fn complete(member: &mut Member, facts: Option<&StoreFacts>, snapshot
             to: to.to_string(),
             renewed_ms: renewed.as_millis(),
             // The sum stays the same.
-            left_ms: most.as_millis().saturating_sub(renewed.as_millis()),
+            left_ms: view.promise_lasts.as_millis().saturating_sub(renewed.as_millis()),
         }),
         in_use: view.leads_by_it,
         credentials_end_s: *credentials_end_s,
@@ -253,9 +252,10 @@ mod tests {
     fn a_promise_in_the_record_is_shown_with_its_end() {
         let mut held = facts();
         held.view.promise = Some((NodeId::new("alpha"), Span::from_secs(4)));
+        held.view.promise_lasts = Span::from_secs(60);
         let status = with_store(Some(held), true);
         let promise = store(&status).store.as_ref().and_then(|it| it.promise.clone());
-        let wanted = StorePromise { to: "alpha".to_owned(), renewed_ms: 4_000, left_ms: 6_000 };
+        let wanted = StorePromise { to: "alpha".to_owned(), renewed_ms: 4_000, left_ms: 56_000 };
         assert_eq!(promise, Some(wanted));
     }
 

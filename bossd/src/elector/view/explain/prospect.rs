@@ -1,7 +1,7 @@
 //! Predicts what would happen if the boss died now: which node would take over, and how soon.
 
 use control::model::{Member, Status};
-use election::{Claim, ClusterState, Timing, WhenAllFail};
+use election::{Claim, ClusterState, Snapshot, Span, Timing, WhenAllFail};
 
 use super::{ExplainedNode, store_grounds};
 use crate::elector::view::posture::detached;
@@ -72,8 +72,14 @@ pub(super) fn if_lost(about: &ExplainedNode<'_>) -> String {
     let worst = timing_of_boss(&about.snapshot.state).bounds(status.quorum.voters).host_loss_worst;
     match boss {
         Some(boss) => {
-            let (more, why) = store_grounds::delay(about, boss).unwrap_or_default();
-            let worst = worst.plus(more);
+            let delays = [earlier_lease(about.snapshot), store_grounds::delay(about, boss)];
+            let (more, why): (Vec<_>, Vec<_>) = delays.into_iter().flatten().unzip();
+            let worst = more.into_iter().fold(worst, Span::plus);
+            let why = if why.is_empty() {
+                String::new()
+            } else {
+                format!(", because {}", why.join(", and "))
+            };
             let provided = store_grounds::condition(about, next.as_str()).unwrap_or_default();
             let disks = disks(status, boss, next.as_str(), left - needed).unwrap_or_default();
             format!(
@@ -83,6 +89,15 @@ pub(super) fn if_lost(about: &ExplainedNode<'_>) -> String {
         }
         None => format!("{if_it_died}, {next} is the next to become boss"),
     }
+}
+
+/// A1: a promise is never shortened. Returns how much longer a failover takes just after the lease was, and
+/// why.
+fn earlier_lease(snapshot: &Snapshot) -> Option<(Span, String)> {
+    let timing = &snapshot.state.timing;
+    let of_lease = snapshot.lease_left.unwrap_or_default().minus(timing.lease);
+    let more = snapshot.promise_left.minus(timing.promise()).max(of_lease);
+    (more > Span::ZERO).then(|| (more, "a longer lease of an earlier timing still runs".to_owned()))
 }
 
 /// Returns the clause for a takeover that needs a disk which is likely to refuse a write. `spare` is the

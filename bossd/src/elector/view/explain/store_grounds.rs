@@ -62,6 +62,9 @@ pub(super) fn prospect(about: &ExplainedNode<'_>, boss: &str) -> Option<String> 
     let other = servers.find(|it| it.name != boss)?;
     let (name, tie) = (&other.name, &tie.name);
     if store.in_use && !other.connected {
+        if let Some(why) = (ExplainedNode { member: other, ..*about }).obstacle() {
+            return Some(format!("no node could become boss, not even {name}: {why}"));
+        }
         let promise = about.snapshot.state.timing.record_promise();
         return Some(format!(
             "{name} could take over only if it runs and reaches {tie}, when the promise of \
@@ -88,21 +91,30 @@ pub(super) fn promised_away(about: &ExplainedNode<'_>) -> Option<String> {
     let me = &about.status.node;
     let promise = store.promise.as_ref().filter(|it| it.to != *me && it.left_ms > 0);
     let promise = promise.filter(|it| is_hidden(about, &it.to))?;
+    let own = ExplainedNode { member: about.status.member(me)?, ..*about };
+    if let Some(why) = own.obstacle() {
+        return Some(format!(
+            "{} may be the boss, and {me} could not take over: {why}",
+            promise.to
+        ));
+    }
     Some(format!(
         "{me} could become boss only if {} stops renewing its promise in {}",
         promise.to, tie.name
     ))
 }
 
-/// Returns how much longer a failover takes until the boss has released the record (N8), and the clause
-/// that says why.
+/// Returns how much longer a failover takes until the boss has released the record (N8), and why.
 pub(super) fn delay(about: &ExplainedNode<'_>, boss: &str) -> Option<(Span, String)> {
     let (tie, store) = store_status::of(about.status)?;
     // N2: the successor counts the whole promise from the time when it first reads it.
     let promise = store.promise.as_ref().filter(|promise| promise.to == boss)?;
     let is_known = about.status.node == boss || promise.left_ms > 0;
-    let why = format!(", because {} may still have a promise to {boss}", tie.name);
-    is_known.then(|| (about.snapshot.state.timing.record_promise(), why))
+    let why = format!("{} may still have a promise to {boss}", tie.name);
+    // One that still runs may be from a longer timing.
+    let runs_ms = if promise.left_ms > 0 { promise.renewed_ms + promise.left_ms } else { 0 };
+    let lasts = about.snapshot.state.timing.record_promise().max(Span::from_millis(runs_ms));
+    is_known.then_some((lasts, why))
 }
 
 #[cfg(test)]
@@ -126,7 +138,7 @@ mod tests {
         let status: &mut Status = picture.status_mut();
         (status.boss, status.members[0].connected) = (None, is_connected);
         status.members[2].store = Some(store);
-        picture.snapshot.leader = None;
+        (picture.snapshot.leader, picture.snapshot.ineligible) = (None, None);
         explain(&picture, Moment::default(), "beta").expect("a member")
     }
 
@@ -213,6 +225,48 @@ mod tests {
         );
         assert!(if_beta_died(|_| ()).ends_with(" within 1302 ms"));
         assert!(promised.contains(" within 11."), "{promised}");
+    }
+
+    #[test]
+    fn the_prediction_includes_what_is_left_of_a_longer_timing() {
+        let in_record = if_beta_died(|status| {
+            let promise =
+                StorePromise { to: "beta".to_owned(), renewed_ms: 3_000, left_ms: 57_000 };
+            status.members[2].store.as_mut().expect("a store").promise = Some(promise);
+        });
+        assert!(in_record.contains(" within 61."), "{in_record}");
+        let mut picture = beta_follows_alpha();
+        picture.snapshot.promise_left =
+            picture.snapshot.state.timing.promise().plus(Span::from_secs(12));
+        let told = if_beta_died_in(picture, |_| ());
+        assert!(told.contains(" within 13.3 s, because a longer lease"), "{told}");
+    }
+
+    #[test]
+    fn a_drained_server_behind_a_cut_link_is_no_successor() {
+        let mut picture = beta_follows_alpha();
+        let state = std::sync::Arc::make_mut(&mut picture.snapshot.state);
+        let drained = state.members.iter().find_map(|(_, member)| member.drained.clone());
+        let members = state.members.iter().map(|(name, member)| {
+            let drained = drained.clone().filter(|_| name.as_str() == "alpha");
+            (name.clone(), election::Member { drained, ..member.clone() })
+        });
+        state.members = election::Members::new(members.collect::<Vec<_>>()).expect("valid");
+        let of_boss = if_beta_died_in(picture, |status| {
+            status.members[0].connected = false;
+            status.members[2].store = Some(StoreStatus { in_use: true, ..StoreStatus::default() });
+        });
+        assert!(of_boss.ends_with("not even alpha: it is drained"), "{of_boss}");
+
+        let mut picture = beta_follows_alpha();
+        picture.snapshot.ineligible = Some(election::Ineligible::Drained);
+        let status = picture.status_mut();
+        (status.boss, status.members[0].connected) = (None, false);
+        status.this.why_not = Some("it is drained".to_owned());
+        let promise = Some(StorePromise { to: "alpha".to_owned(), renewed_ms: 1, left_ms: 9_999 });
+        status.members[2].store = Some(StoreStatus { promise, ..StoreStatus::default() });
+        let own = explain(&picture, Moment::default(), "beta").expect("a member").if_lost;
+        assert!(own.ends_with("beta could not take over: it is drained"), "{own}");
     }
 
     #[test]

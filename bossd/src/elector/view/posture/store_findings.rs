@@ -140,10 +140,15 @@ pub(super) fn hidden_boss(status: &Status) -> Option<String> {
     let (to, tie, node) = (&promise.to, &member.name, &status.node);
     let is_hidden = status.member(to).is_some_and(|it| !it.connected && it.name != *node);
     let whole = Span::from_millis(promise.renewed_ms.saturating_add(promise.left_ms));
+    let is_out = status.member(node).is_none_or(|me| me.drained.is_some() || !me.votes_now());
+    let then = if is_out {
+        format!("{node} cannot take over; `bossctl explain` says why")
+    } else {
+        format!("{node} can take over {whole} after {to} has renewed it for the last time")
+    };
     is_hidden.then(|| {
         format!(
-            "{node} cannot reach {to}, which has a promise in {tie} and may be the boss: {node} can \
-             take over {whole} after {to} has renewed it for the last time"
+            "{node} cannot reach {to}, which has a promise in {tie} and may be the boss: {then}"
         )
     })
 }
@@ -228,6 +233,8 @@ mod tests {
             "{told}"
         );
         assert_eq!(judge(&status).level, Unsafe);
+        status.members[1].vote_lost = Some("its state directory is new".to_owned());
+        assert!(reasons(&status).contains("beta cannot take over"), "{}", reasons(&status));
         status.members[0].connected = true;
         assert!(reasons(&status).contains("no boss"), "{}", reasons(&status));
     }
