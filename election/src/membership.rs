@@ -215,7 +215,7 @@ impl Node {
     }
 
     /// Returns whether `node` would store the next version of this leader.
-    fn can_commit(&self, node: &NodeId, now: Moment) -> bool {
+    pub(crate) fn can_commit(&self, node: &NodeId, now: Moment) -> bool {
         let Mode::Leader(leader) = &self.standing else { return false };
         let can_write = leader.progress.get(node).is_none_or(|progress| progress.facts.disk_ok);
         self.is_answering(node, now) && can_write && !self.stopped.contains(node)

@@ -80,6 +80,7 @@ impl Node {
             highest_term: _,
             first_term: _,
             facts: _,
+            disk_warns: _,
             leaving: _,
             left: _,
             founds: _,

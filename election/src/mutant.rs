@@ -262,6 +262,8 @@ mutants! {
     H6ForgetsChanges,
     /// G3: a new leader shares out the roles before the others have answered it.
     G3DecidesAtOnce,
+    /// G3: a boss with a full disk moves a role, although no other node could follow it.
+    G3IgnoresFullDisk,
     /// G4: the right to act in a role counts from the receipt of the permit.
     G4CountsFromReceipt,
     /// G4: a leader permits members to act in their roles after it has released.

@@ -402,6 +402,7 @@ impl Driver {
                 } else {
                     info!("the disk of the state directory is no longer full or read-only");
                 }
+                self.node.warn_of_disk(why.is_some());
                 self.background.set_trouble(Part::Disk, why);
             }
             StorageEvent::Replaced(why) => {

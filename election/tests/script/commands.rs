@@ -175,7 +175,13 @@ impl Stage {
                 world.cluster.hosts[host].clock.set_rates(now, (rate, rate));
             }
             ("disk", ["full"]) => world.cluster.hosts[host].own.disk_full = true,
+            // It is full, and the running elector has noticed that without a write.
+            ("disk", ["warns"]) => {
+                world.cluster.hosts[host].own.disk_full = true;
+                world.warn_of_disk(host, true);
+            }
             ("disk", ["ok"]) => {
+                world.warn_of_disk(host, false);
                 world.cluster.hosts[host].own.disk_full = false;
                 world.cluster.hosts[host].own.disk_delay = DISK;
             }

@@ -79,11 +79,13 @@ impl World {
                 .violate(format!("9.22: {name} acts in {role} with another's epoch {epoch}"));
         }
         let state = here.disk.state.clone();
-        let has_entry = |there: &&Host| {
-            let entry = there.disk.state.roles.given.get(&name);
-            state.members.has_vote(&there.name) && entry.is_some_and(|it| it.epoch == epoch)
-        };
-        let committed = self.cluster.hosts.iter().filter(has_entry).count();
+        let voters = self.cluster.hosts.iter().filter(|there| state.members.has_vote(&there.name));
+        let record = state.members.store().filter(|(_, member)| member.kind.votes());
+        let copies =
+            voters.map(|there| &there.disk.state).chain(record.and(self.oracle.record.as_ref()));
+        let has_entry =
+            |copy: &ClusterState| copy.roles.given.get(&name).is_some_and(|it| it.epoch == epoch);
+        let committed = copies.filter(|copy| has_entry(copy)).count();
         if committed < state.members.quorum() {
             self.oracle.violate(format!("9.22: {name} acts in {role}, its entry not committed"));
         }

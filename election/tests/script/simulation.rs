@@ -162,6 +162,12 @@ impl World {
         }
     }
 
+    pub(crate) fn warn_of_disk(&mut self, host: HostId, warns: bool) {
+        if let Some(elector) = &mut self.cluster.hosts[host].elector {
+            elector.node.warn_of_disk(warns);
+        }
+    }
+
     /// SIGCONT of the elector. It handles the timer that went off meanwhile before anything else.
     pub(crate) fn thaw_at_timeout(&mut self, host: HostId) {
         let now = self.cluster.clock(host);

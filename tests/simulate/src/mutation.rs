@@ -29,7 +29,7 @@ const FOR_EVERY_RULE: u64 = 600;
 /// if a write lands between a pre-vote and its vote. The scripts `confirm_alive`, `member_*`,
 /// `no_ping_pong`, `demote_again`, `role_*` and `store_*` notice them. A boss that hands over before its
 /// first result breaks no property; `boss_without_result` notices that.
-const OUTSIDE: [Broken; 25] = [
+const OUTSIDE: [Broken; 26] = [
     Broken::Core(Mutant::V7BelievesForEver),
     Broken::Core(Mutant::R1IgnoresUnpromised),
     Broken::Core(Mutant::M1ChangesUncommitted),
@@ -48,6 +48,7 @@ const OUTSIDE: [Broken; 25] = [
     Broken::Core(Mutant::H3LeavesWithoutResult),
     Broken::Core(Mutant::H6ForgetsChanges),
     Broken::Core(Mutant::G3DecidesAtOnce),
+    Broken::Core(Mutant::G3IgnoresFullDisk),
     Broken::Core(Mutant::G4CountsFromReceipt),
     Broken::Core(Mutant::G4PermitsAfterRelease),
     Broken::Core(Mutant::G5IgnoresMark),

@@ -1,7 +1,7 @@
 //! Judges an operator's command by what the members warn of, which the core does not know.
 //!
-//! - A full or read-only disk can turn a command into a loss of the boss. The core learns of such a disk
-//!   only when a write has failed, and the boss has demoted by then.
+//! - A full or read-only disk can turn a command into a loss of the boss. The core refuses a command for
+//!   such a disk only when a write has failed, and the boss has demoted by then.
 //! - A drain may leave no vote to spare.
 //! - A removal would hide that a demote has failed.
 //! - A record that this server cannot use may give its vote to another one.

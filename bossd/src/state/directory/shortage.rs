@@ -1,5 +1,5 @@
 //! Foresees that the disk will refuse the next write. A node at rest writes nothing, so otherwise
-//! only the next failover would show it. The result is a warning and no fact for the election: a
+//! only the next failover would show it. The result is a warning, and no vote depends on it: a
 //! file system may have a quota that it does not report.
 
 use std::fs::{self, OpenOptions};

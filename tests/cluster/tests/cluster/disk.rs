@@ -269,6 +269,37 @@ fn a_command_is_refused_if_a_full_disk_would_cost_the_boss() {
     bed.judge(Some(&boss));
 }
 
+/// G3
+#[test]
+fn a_boss_with_a_full_disk_does_not_demote_for_the_role_of_a_lost_server() {
+    let mut plan = three();
+    plan.election.push_str("\n[[role]]\nname = \"red\"\nshare = \"rest\"\n");
+    let mut bed = Bed::prepare(&plan);
+    let Some(disk) = SmallDisk::of_state(&bed, 1) else {
+        println!(
+            "SKIPPED a_boss_with_a_full_disk_keeps_the_roles: no right to mount a file system"
+        );
+        return;
+    };
+    bed.start_all().expect("started");
+    let boss = on(&mut bed, 1);
+    let with_role = |status: &Status| status.roles.iter().map(|role| role.has).sum::<u32>();
+    bed.until("three roles", |seen| (with_role(seen[1].status()?) == 3).then_some(()));
+    same_version(&mut bed);
+    disk.fill(&bed, 1);
+    bed.logged(1, "is full, and bossd has to write");
+    bed.host_dies(2);
+    bed.until("a loss that is longer than the leader waits for a role", |seen| {
+        let status = seen[1].status()?;
+        let wait_ms = 4 * (status.timing.lease_ms + status.timing.fence_ms);
+        (status.member("gamma")?.last_seen_ms? > wait_ms).then_some(())
+    });
+    disk.empty(&bed, 1);
+    bed.logged(1, "gamma loses red");
+    bed.agree_on(&boss);
+    bed.judge(Some(&boss));
+}
+
 #[test]
 fn a_server_with_a_full_disk_is_no_successor() {
     let mut bed = Bed::prepare(&three());
