@@ -11,11 +11,12 @@ use super::versions::FIRST;
 /// Returns the roles with the members that have them. While the cluster `is_paused`, no leader takes a
 /// role from a member that is lost, although its right ends.
 pub(super) fn shown(rules: &[RoleRule], members: &[Member], is_paused: bool) -> Vec<Role> {
-    let there = members.iter().filter(|member| obstacle(member).is_none()).count();
+    let there = count_there(members);
     let shown = rules.iter().zip(sizes(rules, there)).map(|(rule, wanted)| {
         let has = |member: &&Member| {
             member.role.as_ref().is_some_and(|it| it.name == rule.name.as_str() && !it.ending)
                 && (member.connected || !is_paused)
+                && !is_attached(member)
         };
         Role {
             name: rule.name.to_string(),
@@ -25,6 +26,11 @@ pub(super) fn shown(rules: &[RoleRule], members: &[Member], is_paused: bool) -> 
         }
     });
     shown.collect()
+}
+
+/// G2: returns the number of members over which the leader shares out the roles.
+pub(super) fn count_there(members: &[Member]) -> usize {
+    members.iter().filter(|member| obstacle(member).is_none() && !is_attached(member)).count()
 }
 
 fn count(number: usize) -> u32 {
@@ -126,6 +132,17 @@ mod tests {
 
     fn rule(name: &str, share: Share) -> RoleRule {
         RoleRule { name: RoleName::new(name), share }
+    }
+
+    #[test]
+    fn an_attached_observer_counts_the_roles_as_the_members_do() {
+        let rules = [rule("green", Share::Count(1)), rule("red", Share::Rest)];
+        let mut members = golden().members;
+        let of_members = shown(&rules, &members, false);
+        let (name, address) = ("web-1".to_owned(), crate::config::nowhere());
+        let role = Some(MemberRole { name: "red".to_owned(), epoch: 9, ending: false });
+        members.push(Member { name, address, role, ..members[0].clone() });
+        assert_eq!(shown(&rules, &members, false), of_members);
     }
 
     #[test]

@@ -6,7 +6,9 @@ use control::model::Role;
 use super::ExplainedNode;
 use crate::clock::utc;
 use crate::elector::view::member_log::ROLE;
-use crate::elector::view::roles::{is_attached, is_without_leader, obstacle, waits_for};
+use crate::elector::view::roles::{
+    count_there, is_attached, is_without_leader, obstacle, waits_for,
+};
 
 impl ExplainedNode<'_> {
     /// Returns one sentence, or `None` if the cluster has no roles.
@@ -34,7 +36,7 @@ impl ExplainedNode<'_> {
 
     /// Returns how many members should have a role, in words.
     fn share(&self, role: &Role) -> String {
-        let there = self.status.members.iter().filter(|it| obstacle(it).is_none()).count();
+        let there = count_there(&self.status.members);
         match role.share.as_str() {
             "rest" => "all members without another role should have it".to_owned(),
             part if part.contains('/') => format!("{part} of {there} members should have it"),
