@@ -7,6 +7,7 @@ use std::sync::Arc;
 use crate::boss::Phase;
 use crate::command::{Answer, Command, CommandError};
 use crate::hard_state::Written;
+use crate::hearing::Listed;
 use crate::id::{Incarnation, NodeId};
 use crate::message::{Envelope, Message};
 use crate::moment::{Moment, Span};
@@ -107,6 +108,12 @@ impl Node {
                     self.note(Note::DiskRecovered);
                 }
             }
+        } else if self.listed == Listed::InOwnCopy {
+            // No vote depends on this state, so the node goes on with it, and writes it later.
+            if let Some(hard) = self.outbox.written(written.generation) {
+                self.durable = hard;
+                self.retry_write(now);
+            }
         } else if let Some(unanswered) = self.outbox.refused(written.generation) {
             self.undo_refused_write(now, unanswered);
         }
@@ -160,6 +167,14 @@ impl Node {
         self.check_invariants(now);
     }
 
+    /// Plans the next attempt after a write that the disk has refused.
+    fn retry_write(&mut self, now: Moment) {
+        self.retry_write_at = Some(now.plus(WRITE_RETRY));
+        if std::mem::replace(&mut self.facts.disk_ok, false) {
+            self.note(Note::DiskRefused);
+        }
+    }
+
     /// Takes back the changes of a write that the disk has refused. `unanswered` are the commands
     /// whose answers waited for it.
     fn undo_refused_write(&mut self, now: Moment, mut unanswered: Vec<u64>) {
@@ -171,10 +186,7 @@ impl Node {
         }
         self.hard = self.durable.clone();
         self.term_generation = self.outbox.generation();
-        self.retry_write_at = Some(now.plus(WRITE_RETRY));
-        if std::mem::replace(&mut self.facts.disk_ok, false) {
-            self.note(Note::DiskRefused);
-        }
+        self.retry_write(now);
         for id in unanswered {
             let error = CommandError::TryAgain(
                 "the state directory refused to write the change, so that server cannot lead: repair its disk",

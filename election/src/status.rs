@@ -183,6 +183,11 @@ impl Node {
         &self.hard.state
     }
 
+    /// Returns the newest cluster state that no refused write can take back.
+    pub fn kept_state(&self) -> &ClusterState {
+        &self.durable.state
+    }
+
     /// The end of the node's own lease while it is not released, in any standing (V2).
     pub fn unreleased_lease(&self) -> Option<Moment> {
         self.own_lease.map(|lease| lease.until)

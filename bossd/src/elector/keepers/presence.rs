@@ -192,6 +192,12 @@ impl Driver {
 
     /// Gives the executor the list of members if it has changed, when a boss acts.
     fn tell_members_hooks(&mut self, now: Moment, status: &Status) {
+        let (shown, kept) = (status.this.state_version, self.node.kept_state().version);
+        let may_fail = !status.this.disk_ok || self.background.has_full_disk(self.background.me());
+        if may_fail && (shown.term, shown.index) > (kept.term.0, kept.index) {
+            // The leader sends this state again and again, and each refused write takes it back.
+            return;
+        }
         let members: Vec<_> = status.members.iter().map(ListedMember::of).collect();
         let told = &mut self.told_presence;
         if told.hooks.as_ref() == Some(&members) {

@@ -12,6 +12,8 @@ use harness::observers::without;
 use harness::{Bed, Seen, http, observers, until, until_closely};
 use nix::fcntl::{Flock, FlockArg};
 
+use crate::bad_disk::SmallDisk;
+use crate::disk::on;
 use crate::hooks_under_fire::{ctl, wrote};
 use crate::reloading::reload;
 use crate::steps::{quick, replace_authority_by_hand};
@@ -194,6 +196,51 @@ fn observers_follow_a_cluster_whose_voters_are_all_replaced() {
     fs::write(bed.node(off).config(), without(&all, &["alpha", "beta"])).expect("written");
     crate::steps::restart(&mut bed, off);
     says(&mut bed, off, "it follows the voters of its new file", follows);
+}
+
+/// The member has to take back each state that it cannot write. The observer has no vote to protect.
+#[test]
+fn with_a_full_disk_an_observer_follows_the_members_and_no_hook_hears_of_a_change_that_is_taken_back()
+ {
+    let mut bed = Bed::prepare_at(&plan(), &observers::places(VOTERS + OBSERVERS));
+    attach(&bed);
+    let (member, observer) = (2, VOTERS);
+    let disks = [member, observer].map(|index| SmallDisk::of_state(&bed, index));
+    let [Some(of_member), Some(of_observer)] = disks else {
+        println!("SKIPPED with_a_full_disk_an_observer_follows: no right to mount a file system");
+        return;
+    };
+    for index in 0..=observer {
+        bed.start_node(index).expect("started");
+    }
+    let boss = on(&mut bed, 0);
+    let heard = |bed: &Bed, index, wanted: &str| {
+        wrote(bed, index, "told").iter().filter(|line| line.contains(wanted)).count()
+    };
+    until("the role of the observer", || (heard(&bed, observer, "role cache") > 0).then_some(()));
+    for (index, disk) in [(member, &of_member), (observer, &of_observer)] {
+        disk.fill(&bed, index);
+        bed.logged(index, "is full, and bossd has to write");
+    }
+    // The leader sends its state again and again, so there are many chances to take it back.
+    for name in ["spare-1", "spare-2", "spare-3"] {
+        let address = format!("127.0.0.1:{}", &name[6..]);
+        let add = ["member", "add", "--kind", "observer", name, &address];
+        until("a new member", || (ctl(&bed, boss.index, &add).0 == Some(0)).then_some(()));
+        until(name, || (heard(&bed, observer, &format!("{name} was added")) > 0).then_some(()));
+    }
+    says(&mut bed, observer, "it knows the members, and has its role", |status| {
+        let has_role = status.member("web-1").is_some_and(|own| own.role.is_some());
+        !status.this.disk_ok && status.member("spare-3").is_some() && has_role
+    });
+    for (index, disk) in [(member, &of_member), (observer, &of_observer)] {
+        disk.empty(&bed, index);
+        bed.logged(index, "takes writes again");
+        until("the last member", || (heard(&bed, index, "spare-3 was added") > 0).then_some(()));
+        assert_eq!(heard(&bed, index, "was removed"), 0, "{:?}", wrote(&bed, index, "told"));
+    }
+    let stored = fs::read(bed.node(observer).dir.join("state/state")).expect("its state file");
+    assert!(String::from_utf8_lossy(&stored).contains("spare-3"));
 }
 
 /// Each of the two can be reached only if it listens at its address from its first start as a member.

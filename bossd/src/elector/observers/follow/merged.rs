@@ -51,8 +51,8 @@ pub struct Merged {
     incarnation: Incarnation,
     cluster: ClusterId,
     state: ClusterState,
-    /// The message with `state`, if a member has sent it. Others need not send it again.
-    published: Option<Envelope>,
+    /// A member has sent `state`. Others need not send it again.
+    is_published: bool,
     /// The cluster has made this node a member.
     is_listed: bool,
     sources: BTreeMap<String, MemberNews>,
@@ -86,7 +86,7 @@ impl Merged {
             incarnation,
             cluster,
             state,
-            published: None,
+            is_published: false,
             is_listed: false,
             sources: BTreeMap::new(),
             viewer: None,
@@ -106,7 +106,7 @@ impl Merged {
     /// Returns the term and the index of the state that a member has sent.
     pub fn has(&self) -> Option<(u64, u64)> {
         let Version { term, index } = self.state.version;
-        self.published.is_some().then_some((term.0, index))
+        self.is_published.then_some((term.0, index))
     }
 
     /// Returns whether the cluster has made this node a member. Then its connections have to end: the
@@ -252,7 +252,7 @@ impl Merged {
     fn adopt(&mut self, mut envelope: Envelope) -> Option<PeerEvent> {
         let Message::Publish { state } = &envelope.message else { return None };
         if state.version < self.state.version
-            || (state.version == self.state.version && self.published.is_some())
+            || (state.version == self.state.version && self.is_published)
         {
             return None;
         }
@@ -264,15 +264,8 @@ impl Merged {
         own.roles.last = own.roles.last.max(self.last);
         self.state = own.clone();
         envelope.message = Message::Publish { state: own.into() };
-        Some(from_leader(self.published.insert(envelope)))
-    }
-
-    /// Returns the state again if the driver `has` an older one, as after a write that its disk has refused.
-    /// The message also tells who leads, so a member must still know that leader.
-    pub fn again(&self, has: Version) -> Option<PeerEvent> {
-        let published = self.published.as_ref().filter(|_| has < self.state.version)?;
-        let mut leaders = self.sources.values().filter_map(MemberNews::heartbeat);
-        leaders.any(|(_, leader)| leader.term == published.term).then(|| from_leader(published))
+        self.is_published = true;
+        Some(from_leader(&envelope))
     }
 
     /// Returns the role that this node has from now on. It keeps its epoch while the role is the same.

@@ -129,8 +129,6 @@ impl Follower {
             let overdue = self.merged.overdue(clock::now());
             self.tell(overdue.into_iter().collect()).await;
             if self.next_beat.over_when_either(clock::now()) {
-                let has = composed.borrow().as_ref().map(|picture| picture.snapshot.state.version);
-                self.tell(has.and_then(|has| self.merged.again(has)).into_iter().collect()).await;
                 self.beat().await;
             }
             let left = self.next_beat.left_until_either(clock::now());
