@@ -20,7 +20,7 @@
 //! * `leader`, `heartbeat`, `refresh`: the lease, and how a leader changes its term;
 //! * `boss`, `fence_window`, `handover`, `released`: how a leader becomes boss, and how the next one
 //!   takes over;
-//! * `cluster_state`, `publish`, `ready`: the replicated document, and what waits for the disk;
+//! * `cluster_state`, `publish`, `ready`, `full_disk`: the replicated document, and what waits for the disk;
 //! * `membership`, `founding`: members that change while the cluster runs, or after most are lost;
 //! * `health`, `eligibility`, `preference`, `illness`: which node should be boss;
 //! * `role`, `sharing`, `own_role`: the other jobs, which are shared out over all members;
@@ -42,6 +42,7 @@ mod fence_window;
 mod follower;
 mod former_life;
 mod founding;
+mod full_disk;
 mod handle_command;
 mod handover;
 mod hard_state;

@@ -80,7 +80,7 @@ impl Node {
             highest_term: _,
             first_term: _,
             facts: _,
-            disk_warns: _,
+            full_disks: _,
             leaving: _,
             left: _,
             founds: _,

@@ -200,6 +200,8 @@ mutants! {
     V3IgnoresIndex,
     /// K1: the leader's own copy counts before it is on disk.
     K1CountsOwnCopyEarly,
+    /// K2: a boss with a full disk publishes by itself, although no other node could follow it.
+    K2WritesToFullDisk,
     /// S1: a restarted voter waits half of what it may have promised.
     S1WaitsHalf,
     /// E1: an elected leader has a lease at once.
@@ -262,8 +264,6 @@ mutants! {
     H6ForgetsChanges,
     /// G3: a new leader shares out the roles before the others have answered it.
     G3DecidesAtOnce,
-    /// G3: a boss with a full disk moves a role, although no other node could follow it.
-    G3IgnoresFullDisk,
     /// G4: the right to act in a role counts from the receipt of the permit.
     G4CountsFromReceipt,
     /// G4: a leader permits members to act in their roles after it has released.

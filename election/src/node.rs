@@ -72,7 +72,7 @@ pub(crate) struct Peer {
 /// * Five methods configure it: [`Node::take_roles`] lets it have a role,
 ///   [`Node::wait_for_others`] delays its first campaign, [`Node::set_founds`] allows or forbids
 ///   it to found a cluster, [`Node::follow_only`] says that it is no member, and
-///   [`Node::warn_of_disk`] that its next write may fail.
+///   [`Node::warn_of_disks`] whose next write may fail.
 /// * `handle_*` methods take an input: a message, the passing of time, a new or lost connection, a
 ///   report of the executor, the result of a write, or a command. Read both clocks after the input
 ///   was received, and pass them as `now`.
@@ -91,7 +91,6 @@ pub(crate) struct Peer {
 ///
 /// The node itself holds back each effect that depends on a write until that write is durable.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
-#[allow(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub struct Node {
     pub(crate) me: NodeId,
     pub(crate) incarnation: Incarnation,
@@ -125,8 +124,8 @@ pub struct Node {
     pub(crate) highest_term: Term,
     pub(crate) first_term: Term,
     pub(crate) facts: Facts,
-    /// G3: the disk is likely to refuse the next write.
-    pub(crate) disk_warns: bool,
+    /// K2: the members whose disk is likely to refuse the next write.
+    pub(crate) full_disks: BTreeSet<NodeId>,
     pub(crate) leaving: bool,
     pub(crate) left: bool,
     /// M8: whether this node may help to found a cluster.
@@ -210,7 +209,7 @@ impl Node {
             highest_term: hard.term.max(Term(last.0)),
             first_term,
             facts: Facts { ready, ..Facts::default() },
-            disk_warns: false,
+            full_disks: BTreeSet::new(),
             leaving: false,
             left: false,
             founds: true,

@@ -140,6 +140,9 @@ impl Node {
             // (V3).
             return;
         }
+        if leader.commands.is_empty() && self.spares_disk(now) {
+            return self.answer_commands();
+        }
         let mut next = self.new_draft();
         self.carry_out_commands(&mut next, now);
         self.readmit(&mut next, now);

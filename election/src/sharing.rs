@@ -56,11 +56,6 @@ impl Leader {
 }
 
 impl Node {
-    /// G3: sets whether the disk is likely to refuse the next write. That can only delay a move of roles.
-    pub fn warn_of_disk(&mut self, warns: bool) {
-        self.disk_warns = warns;
-    }
-
     /// G1 to G3, G6: puts a new sharing of the roles into the next version if it differs from the
     /// present one. It looks at every member, so it runs only after a heartbeat.
     pub(crate) fn share_roles(&mut self, next: &mut Draft, now: Moment) {
@@ -132,7 +127,7 @@ impl Node {
     /// another version would delay it.
     fn may_share_roles(&self, leader: &Leader, state: &ClusterState, now: Moment) -> bool {
         let has_sent = leader.sent.back().is_some_and(|heartbeat| heartbeat.sent == now);
-        if !has_sent || leader.handover.is_some() || self.write_costs_last_boss(now) {
+        if !has_sent || leader.handover.is_some() {
             return false;
         }
         let becomes_boss = self.phase == Phase::Waiting
@@ -149,25 +144,6 @@ impl Node {
                 || state.members.iter().all(has_told)
         };
         !becomes_boss && knows_all()
-    }
-
-    /// G3: returns whether this boss would demote after a write, and no other node would follow it. A
-    /// node whose disk refuses writes gives no vote.
-    fn write_costs_last_boss(&self, now: Moment) -> bool {
-        let is_ignored = self.sabotage.is(Mutant::G3IgnoresFullDisk);
-        if !self.disk_warns || self.phase != Phase::Boss || is_ignored {
-            return false;
-        }
-        let members = &self.hard.state.members;
-        let votes = |name: &&NodeId| match members.store() {
-            // N7: it gets no heartbeats while the servers suffice.
-            Some((store, _)) if store == *name => {
-                self.peers.get(store).is_some_and(|it| it.connected)
-            }
-            _ => **name != self.me && self.can_commit(name, now),
-        };
-        members.voting().filter(votes).count() < members.quorum()
-            || self.best_successor(now).is_none()
     }
 
     /// G1: returns the members that can have a role now. While the cluster is paused, this includes

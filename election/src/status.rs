@@ -63,6 +63,8 @@ pub struct Snapshot {
     pub promise_left: Span,
     /// N11: for how much longer this node leaves the election to the other server.
     pub gives_way_for: Span,
+    /// K2: this boss puts off changes, because its disk is full.
+    pub spares_disk: bool,
     pub promise_to: Option<NodeId>,
     pub facts: Facts,
     /// Why the node cannot be boss. With [`Ineligible::Ill`] it can be if all others are ill too
@@ -129,6 +131,7 @@ impl Node {
             lease_left: lease.map(|lease| lease.left(now)),
             promise_left: self.promise.left(now),
             gives_way_for: self.gives_way_for(now),
+            spares_disk: self.spares_disk(now),
             promise_to: self.promise.to.as_ref().map(|(node, _)| node.clone()),
             facts: self.facts,
             ineligible: self.ineligible(&self.me, now).or_else(|| self.unhealthy(&self.me, now)),

@@ -384,6 +384,13 @@ impl Driver {
         }
     }
 
+    /// K2: tells the core which voters warn of their disks.
+    fn tell_full_disks(&mut self) {
+        let full =
+            self.node.state().members.voting().filter(|it| self.background.has_full_disk(it));
+        self.node.warn_of_disks(full.cloned().collect());
+    }
+
     fn handle_storage(&mut self, event: StorageEvent) {
         match event {
             StorageEvent::Done { written, took, refused } => {
@@ -402,8 +409,8 @@ impl Driver {
                 } else {
                     info!("the disk of the state directory is no longer full or read-only");
                 }
-                self.node.warn_of_disk(why.is_some());
                 self.background.set_trouble(Part::Disk, why);
+                self.tell_full_disks();
             }
             StorageEvent::Replaced(why) => {
                 error!(

@@ -175,7 +175,7 @@ impl Stage {
                 world.cluster.hosts[host].clock.set_rates(now, (rate, rate));
             }
             ("disk", ["full"]) => world.cluster.hosts[host].own.disk_full = true,
-            // It is full, and the running elector has noticed that without a write.
+            // It is full, and the running electors have noticed that without a write.
             ("disk", ["warns"]) => {
                 world.cluster.hosts[host].own.disk_full = true;
                 world.warn_of_disk(host, true);

@@ -25,6 +25,8 @@ const HOOK: u64 = 10 * MILLI;
 pub(crate) struct Own {
     pub(crate) disk_delay: u64,
     pub(crate) disk_full: bool,
+    /// The electors know that without a write.
+    pub(crate) disk_warns: bool,
     /// The disk was full when the write under way began.
     pub(crate) refuses_write: bool,
     pub(crate) promote: Outcome,
@@ -62,6 +64,7 @@ fn host(index: usize, name: &NodeId, file: &ClusterState) -> Host {
     let own = Own {
         disk_delay: DISK,
         disk_full: false,
+        disk_warns: false,
         refuses_write: false,
         promote: Outcome::Succeeds(HOOK),
         demote: Outcome::Succeeds(HOOK),
@@ -162,9 +165,14 @@ impl World {
         }
     }
 
+    /// All running electors learn whether the disk of this host is likely to refuse a write.
     pub(crate) fn warn_of_disk(&mut self, host: HostId, warns: bool) {
-        if let Some(elector) = &mut self.cluster.hosts[host].elector {
-            elector.node.warn_of_disk(warns);
+        let hosts = &mut self.cluster.hosts;
+        hosts[host].own.disk_warns = warns;
+        let full = hosts.iter().filter(|it| it.own.disk_warns).map(|it| it.name.clone());
+        let full: std::collections::BTreeSet<_> = full.collect();
+        for elector in hosts.iter_mut().filter_map(|it| it.elector.as_mut()) {
+            elector.node.warn_of_disks(full.clone());
         }
     }
 

@@ -32,6 +32,7 @@ impl Driver {
             Received::Certificate(certificate) => self.handle_certificate(peer, certificate),
             Received::Health(health, lost) => {
                 self.background.set_health(NodeId::new(peer), health);
+                self.tell_full_disks();
                 let is_member = |lost: &LostMember| self.is_member(&lost.member);
                 let lost = lost.into_iter().filter(is_member).collect();
                 self.background.learn_lost(lost);

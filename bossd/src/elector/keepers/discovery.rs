@@ -103,7 +103,8 @@ impl Driver {
         let is_wanted = self.background.config().discovery.auto_join && server.can_join;
         // A voter of the first release would not understand the list (PROTOCOL.md 6).
         let is_possible = self.node.standing() == Standing::Leader
-            && self.node.state().member_changes != MemberChanges::Frozen;
+            && self.node.state().member_changes != MemberChanges::Frozen
+            && !self.node.spares_disk(clock::now());
         if !is_wanted || !is_possible {
             return;
         }

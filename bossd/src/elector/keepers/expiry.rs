@@ -18,6 +18,9 @@ impl Driver {
             return;
         }
         let Some(command) = over(state, self.background.me(), clock::wall_s()) else { return };
+        if self.node.spares_disk(clock::now()) {
+            return;
+        }
         let line = match &command {
             Command::Undrain { node } => format!("the time of the drain of {node} is over"),
             _ => "the time of the pause is over".to_owned(),

@@ -2,6 +2,7 @@
 //! directory.
 
 use std::fs;
+use std::time::UNIX_EPOCH;
 
 use control::interface::{Drain, Resign, Switchover, Undrain};
 use control::model::{Level, Standing, Status};
@@ -269,16 +270,14 @@ fn a_command_is_refused_if_a_full_disk_would_cost_the_boss() {
     bed.judge(Some(&boss));
 }
 
-/// G3
+/// K2
 #[test]
-fn a_boss_with_a_full_disk_does_not_demote_for_the_role_of_a_lost_server() {
+fn a_boss_with_a_full_disk_puts_off_changes_while_nobody_could_replace_it() {
     let mut plan = three();
     plan.election.push_str("\n[[role]]\nname = \"red\"\nshare = \"rest\"\n");
     let mut bed = Bed::prepare(&plan);
     let Some(disk) = SmallDisk::of_state(&bed, 1) else {
-        println!(
-            "SKIPPED a_boss_with_a_full_disk_keeps_the_roles: no right to mount a file system"
-        );
+        println!("SKIPPED a_boss_with_a_full_disk_puts_off: no right to mount a file system");
         return;
     };
     bed.start_all().expect("started");
@@ -294,8 +293,34 @@ fn a_boss_with_a_full_disk_does_not_demote_for_the_role_of_a_lost_server() {
         let wait_ms = 4 * (status.timing.lease_ms + status.timing.fence_ms);
         (status.member("gamma")?.last_seen_ms? > wait_ms).then_some(())
     });
+    let reasons = bed.status_of(0).posture.reasons.join("\n");
+    assert!(reasons.contains("beta: no other server could take over, so it writes"), "{reasons}");
     disk.empty(&bed, 1);
     bed.logged(1, "gamma loses red");
+    bed.agree_on(&boss);
+    bed.judge(Some(&boss));
+}
+
+/// K2
+#[test]
+fn a_boss_with_a_full_disk_ends_a_pause_only_when_it_has_room() {
+    let mut bed = Bed::prepare(&three());
+    let Some(disk) = SmallDisk::of_state(&bed, 1) else {
+        println!("SKIPPED a_boss_with_a_full_disk_ends_a_pause: no right to mount a file system");
+        return;
+    };
+    bed.start_all().expect("started");
+    let boss = on(&mut bed, 1);
+    // The disk is looked at every five seconds.
+    assert_eq!(ctl(&bed, 1, &["pause", "--for", "15s"]).0, Some(0));
+    same_version(&mut bed);
+    disk.fill(&bed, 1);
+    bed.until("a pause that is overdue", |seen| {
+        let until_s = seen[1].status()?.paused.as_ref()?.until_s?;
+        (UNIX_EPOCH.elapsed().ok()?.as_secs() > until_s + 2).then_some(())
+    });
+    disk.empty(&bed, 1);
+    bed.logged(1, "no longer paused");
     bed.agree_on(&boss);
     bed.judge(Some(&boss));
 }

@@ -97,7 +97,8 @@ fn earlier_lease(snapshot: &Snapshot) -> Option<(Span, String)> {
     let timing = &snapshot.state.timing;
     let of_lease = snapshot.lease_left.unwrap_or_default().minus(timing.lease);
     let more = snapshot.promise_left.minus(timing.promise()).max(of_lease);
-    (more > Span::ZERO).then(|| (more, "a longer lease of an earlier timing still runs".to_owned()))
+    (more > Span::ZERO)
+        .then(|| (more, "a longer promise of an earlier timing still runs".to_owned()))
 }
 
 /// Returns the clause for a takeover that needs a disk which is likely to refuse a write. `spare` is the

@@ -239,7 +239,7 @@ mod tests {
         picture.snapshot.promise_left =
             picture.snapshot.state.timing.promise().plus(Span::from_secs(12));
         let told = if_beta_died_in(picture, |_| ());
-        assert!(told.contains(" within 13.3 s, because a longer lease"), "{told}");
+        assert!(told.contains(" within 13.3 s, because a longer promise"), "{told}");
     }
 
     #[test]

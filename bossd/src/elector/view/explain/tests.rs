@@ -130,6 +130,7 @@ pub(crate) fn snapshot() -> Snapshot {
         lease_left: None,
         promise_left: Span::from_millis(381),
         gives_way_for: Span::ZERO,
+        spares_disk: false,
         promise_to: Some(alpha.clone()),
         facts: Facts::default(),
         ineligible: Some(Ineligible::HeldOff(Span::from_secs(34))),

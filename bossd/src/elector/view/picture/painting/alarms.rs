@@ -42,6 +42,8 @@ impl Background {
             && !snapshot.stuck;
         let frozen = "the main process of bossd stands still and has not demoted: the job may still be \
                       active there. Kill that process";
+        let spares = "no other server could take over, so it writes nothing until its disk has room: no \
+                      role moves, no server gets a vote, and no pause or drain ends";
         let not_renewed = self.not_renewed.as_ref();
         let not_renewed = not_renewed.map(|why| format!("its certificate was not renewed: {why}"));
         let known = [
@@ -56,6 +58,7 @@ impl Background {
             (Degraded, self.no_score(snapshot)),
             (Degraded, self.no_address(snapshot)),
         ];
+        let spares = (Degraded, snapshot.spares_disk.then(|| spares.to_owned()));
         // Without the copy, cluster.toml matters after the loss of the state directory.
         let is_old = || self.file_differs(snapshot).iter().any(|key| is_of_members(key));
         let troubles = self.troubles.iter().filter(|(part, _)| match part {
@@ -66,7 +69,8 @@ impl Background {
             _ => true,
         });
         let troubles = troubles.map(|(_, text)| (Degraded, Some(text.clone())));
-        let told = known.into_iter().chain(troubles).chain(self.discovery_troubles());
+        let told =
+            known.into_iter().chain(troubles).chain([spares]).chain(self.discovery_troubles());
         let told = told.filter_map(|(level, text)| Some((level, text?)));
         let (me, members) = (&snapshot.me, &snapshot.state.members);
         let leader = snapshot.leader.as_ref().filter(|it| *it != me && members.has_vote(me));

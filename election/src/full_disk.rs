@@ -1,0 +1,39 @@
+//! K2: a boss that expects its disk to refuse a write puts off its own changes of the cluster state,
+//! unless another node could follow it. The refusal would make it demote.
+
+use std::collections::BTreeSet;
+
+use crate::boss::Phase;
+use crate::id::NodeId;
+use crate::moment::Moment;
+use crate::mutant::Mutant;
+use crate::node::Node;
+
+impl Node {
+    /// Sets the members whose disk is likely to refuse the next write. That can only delay a change.
+    pub fn warn_of_disks(&mut self, full: BTreeSet<NodeId>) {
+        self.full_disks = full;
+    }
+
+    /// Returns whether this boss puts off each change that no operator has asked for.
+    pub fn spares_disk(&self, now: Moment) -> bool {
+        self.full_disks.contains(&self.me)
+            && self.phase == Phase::Boss
+            && !self.can_be_followed(now)
+            && !self.sabotage.is(Mutant::K2WritesToFullDisk)
+    }
+
+    /// Returns whether the others could elect and promote a boss. A node with a full disk gives no vote.
+    fn can_be_followed(&self, now: Moment) -> bool {
+        let (members, paused) = (&self.hard.state.members, &self.hard.state.paused);
+        let has_room = |name: &NodeId| !self.full_disks.contains(name);
+        let votes = |name: &&NodeId| match members.store() {
+            // N7: it gets no heartbeats while the servers suffice.
+            Some((store, _)) if store == *name => self.is_connected(store),
+            _ => has_room(name) && self.can_commit(name, now),
+        };
+        paused.is_none()
+            && members.voting().filter(votes).count() >= members.quorum()
+            && self.best_of(&self.contenders(now), now, |it| has_room(it.node)).is_some()
+    }
+}
