@@ -22,6 +22,7 @@ pub(crate) const DISK: u64 = 2 * MILLI;
 const HOOK: u64 = 10 * MILLI;
 
 /// What a script sets for a host, and what it can ask.
+#[allow(clippy::struct_excessive_bools, reason = "a script sets each by itself")]
 pub(crate) struct Own {
     pub(crate) disk_delay: u64,
     pub(crate) disk_full: bool,
