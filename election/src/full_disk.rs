@@ -2,6 +2,7 @@
 //! unless another node could follow it. The refusal would make it demote.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use crate::boss::Phase;
 use crate::id::NodeId;
@@ -23,13 +24,33 @@ impl Node {
             && !self.sabotage.is(Mutant::K2WritesToFullDisk)
     }
 
+    /// The same for the end of the pause and the drains whose time is over at `wall_s`. They keep no node
+    /// from following, because the next leader would end them.
+    pub fn spares_disk_for_expiry(&self, now: Moment, wall_s: u64) -> bool {
+        self.spares_disk(now) && {
+            let is_over = |until: Option<u64>| until.is_some_and(|until| until <= wall_s);
+            let mut later = self.clone();
+            let state = Arc::make_mut(&mut later.hard.state);
+            state.paused.take_if(|paused| is_over(paused.until));
+            for (name, member) in self.hard.state.members.iter() {
+                if member.drained.as_ref().is_some_and(|drained| is_over(drained.until)) {
+                    state.members.set_drained(name, None);
+                }
+            }
+            later.spares_disk(now)
+        }
+    }
+
     /// Returns whether the others could elect and promote a boss. A node with a full disk gives no vote.
     fn can_be_followed(&self, now: Moment) -> bool {
         let (members, paused) = (&self.hard.state.members, &self.hard.state.paused);
         let has_room = |name: &NodeId| !self.full_disks.contains(name);
         let votes = |name: &&NodeId| match members.store() {
-            // N7: it gets no heartbeats while the servers suffice.
-            Some((store, _)) if store == *name => self.is_connected(store),
+            // N7: it gets no heartbeats while the servers suffice. N9: a new life has no vote yet.
+            Some((store, _)) if store == *name => {
+                let peer = self.peers.get(store).filter(|peer| peer.connected);
+                peer.is_some_and(|peer| self.hard.state.knows(store, peer.incarnation))
+            }
             _ => has_room(name) && self.can_commit(name, now),
         };
         paused.is_none()

@@ -18,7 +18,7 @@ impl Driver {
             return;
         }
         let Some(command) = over(state, self.background.me(), clock::wall_s()) else { return };
-        if self.node.spares_disk(clock::now()) {
+        if self.node.spares_disk_for_expiry(clock::now(), clock::wall_s()) {
             return;
         }
         let line = match &command {

@@ -303,7 +303,7 @@ fn a_boss_with_a_full_disk_puts_off_changes_while_nobody_could_replace_it() {
 
 /// K2
 #[test]
-fn a_boss_with_a_full_disk_ends_a_pause_only_when_it_has_room() {
+fn a_boss_with_a_full_disk_ends_a_pause_and_a_drain_only_when_another_can_follow() {
     let mut bed = Bed::prepare(&three());
     let Some(disk) = SmallDisk::of_state(&bed, 1) else {
         println!("SKIPPED a_boss_with_a_full_disk_ends_a_pause: no right to mount a file system");
@@ -312,17 +312,21 @@ fn a_boss_with_a_full_disk_ends_a_pause_only_when_it_has_room() {
     bed.start_all().expect("started");
     let boss = on(&mut bed, 1);
     // The disk is looked at every five seconds.
+    for name in ["alpha", "gamma"] {
+        assert_eq!(ctl(&bed, 1, &["drain", "--force", "--for", "15s", name]).0, Some(0));
+    }
     assert_eq!(ctl(&bed, 1, &["pause", "--for", "15s"]).0, Some(0));
     same_version(&mut bed);
     disk.fill(&bed, 1);
+    bed.host_dies(2);
     bed.until("a pause that is overdue", |seen| {
         let until_s = seen[1].status()?.paused.as_ref()?.until_s?;
         (UNIX_EPOCH.elapsed().ok()?.as_secs() > until_s + 2).then_some(())
     });
-    disk.empty(&bed, 1);
-    bed.logged(1, "no longer paused");
     bed.agree_on(&boss);
-    bed.judge(Some(&boss));
+    bed.start_node(2).expect("started");
+    let next = bed.boss_after(&boss);
+    bed.judge(Some(&next));
 }
 
 #[test]
