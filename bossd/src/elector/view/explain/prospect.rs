@@ -91,8 +91,8 @@ pub(super) fn if_lost(about: &ExplainedNode<'_>) -> String {
     }
 }
 
-/// A1: a promise is never shortened. Returns how much longer a failover takes just after the lease was, and
-/// why.
+/// A1: a promise is never shortened. Returns how much longer a failover takes after a change to a shorter
+/// lease, and why.
 fn earlier_lease(snapshot: &Snapshot) -> Option<(Span, String)> {
     let timing = &snapshot.state.timing;
     let of_lease = snapshot.lease_left.unwrap_or_default().minus(timing.lease);
