@@ -170,7 +170,7 @@ fn entry<'a>(
     if line.starts_with('{') {
         return Err(
             "this is JSON, but the file needs lines `name = value`. For Google, create an \
-                    HMAC key of the service account, and write it as access-key and secret"
+             HMAC key of the service account, and write it as access-key and secret"
                 .to_owned(),
         );
     }
