@@ -5,18 +5,22 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::boss::Phase;
+use crate::cluster_state::WhenAllFail;
+use crate::health::Condition;
 use crate::id::NodeId;
 use crate::moment::Moment;
 use crate::mutant::Mutant;
 use crate::node::Node;
+use crate::preference::Contender;
 
 impl Node {
-    /// Sets the members whose disk is likely to refuse the next write. That can only delay a change.
+    /// Sets the members whose disk is likely to refuse the next write. A store belongs to them if the
+    /// other server cannot use it. That can only delay a change.
     pub fn warn_of_disks(&mut self, full: BTreeSet<NodeId>) {
         self.full_disks = full;
     }
 
-    /// Returns whether this boss puts off each change that no operator has asked for.
+    /// Returns whether this boss puts off the changes that can wait.
     pub fn spares_disk(&self, now: Moment) -> bool {
         self.full_disks.contains(&self.me)
             && self.phase == Phase::Boss
@@ -51,10 +55,18 @@ impl Node {
                 let peer = self.peers.get(store).filter(|peer| peer.connected);
                 peer.is_some_and(|peer| self.hard.state.knows(store, peer.incarnation))
             }
-            _ => has_room(name) && self.can_commit(name, now),
+            _ => self.can_commit(name, now),
+        };
+        // H3
+        let would_act = |it: &Contender<'_>| match it.health.condition {
+            Condition::Healthy => true,
+            Condition::Unknown => false,
+            Condition::Fault => self.hard.state.policy.when_all_fail == WhenAllFail::Keep,
         };
         paused.is_none()
-            && members.voting().filter(votes).count() >= members.quorum()
-            && self.best_of(&self.contenders(now), now, |it| has_room(it.node)).is_some()
+            && members.voting().filter(|it| has_room(it)).filter(votes).count() >= members.quorum()
+            && self
+                .best_of(&self.contenders(now), now, |it| has_room(it.node) && would_act(it))
+                .is_some()
     }
 }

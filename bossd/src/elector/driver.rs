@@ -384,13 +384,15 @@ impl Driver {
         }
     }
 
-    /// K2: tells the core which voters warn of their disks.
+    /// K2: tells the core which voters warn of their disks, and whether the other server lacks the store.
     fn tell_full_disks(&mut self) {
-        let full =
-            self.node.state().members.voting().filter(|it| self.background.has_full_disk(it));
-        self.node.warn_of_disks(full.cloned().collect());
+        let members = &self.node.state().members;
+        let store = self.background.store_lacked_by_other(members);
+        let full = members.voting().filter(|it| self.background.has_full_disk(it));
+        self.node.warn_of_disks(full.chain(store).cloned().collect());
     }
 
+    #[inline(never)]
     fn handle_storage(&mut self, event: StorageEvent) {
         match event {
             StorageEvent::Done { written, took, refused } => {

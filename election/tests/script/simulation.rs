@@ -166,14 +166,18 @@ impl World {
         }
     }
 
-    /// All running electors learn whether the disk of this host is likely to refuse a write.
+    /// All running electors learn whether the disk of this host is likely to refuse a write, and whether
+    /// a server lacks the store.
     pub(crate) fn warn_of_disk(&mut self, host: HostId, warns: bool) {
+        let lacks_store = self.cluster.store.as_ref().is_some_and(|store| !store.away.is_empty());
         let hosts = &mut self.cluster.hosts;
         hosts[host].own.disk_warns = warns;
         let full = hosts.iter().filter(|it| it.own.disk_warns).map(|it| it.name.clone());
         let full: std::collections::BTreeSet<_> = full.collect();
         for elector in hosts.iter_mut().filter_map(|it| it.elector.as_mut()) {
-            elector.node.warn_of_disks(full.clone());
+            let store = elector.node.state().members.store().filter(|_| lacks_store);
+            let all = full.iter().chain(store.map(|(name, _)| name)).cloned().collect();
+            elector.node.warn_of_disks(all);
         }
     }
 

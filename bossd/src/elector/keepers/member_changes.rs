@@ -6,10 +6,9 @@ use std::sync::Arc;
 use election::{ClusterState, Command, MemberChanges, Standing};
 use tracing::info;
 
-use crate::config;
 use crate::elector::driver::Driver;
 use crate::elector::orders::members::{allowed, unprepared};
-use crate::journal;
+use crate::{clock, config, journal};
 
 impl Driver {
     /// Publishes which changes of members are allowed, if that has to change.
@@ -22,6 +21,8 @@ impl Driver {
         let is_old = unprepared.iter().any(|(_, has_connected)| *has_connected);
         let present = state.member_changes;
         if let Some(changes) = next(present, is_old, unprepared.is_empty(), self.background.file())
+            // K2: only the freeze cannot wait, because it protects a voter of the first release.
+            && (changes == MemberChanges::Frozen || !self.node.spares_disk(clock::now()))
         {
             self.forwards.command(Command::SetMemberChanges(changes), &mut self.node);
         }

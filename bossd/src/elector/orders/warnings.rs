@@ -1,4 +1,4 @@
-//! Judges an operator's command by what the members warn of, which the core does not know.
+//! Judges an operator's command by what the members warn of, which the core ignores for commands.
 //!
 //! - A full or read-only disk can turn a command into a loss of the boss. The core refuses a command for
 //!   such a disk only when a write has failed, and the boss has demoted by then.

@@ -28,14 +28,22 @@ impl Background {
             || self.has_alarm(member, |text| text.contains(HAS_TO_WRITE))
     }
 
+    /// Returns the name of the store if the other server says that it cannot use it.
+    pub(in crate::elector) fn store_lacked_by_other<'a>(
+        &self,
+        members: &'a Members,
+    ) -> Option<&'a NodeId> {
+        let (tie, _) = members.store()?;
+        let lacks = |server: &NodeId| {
+            self.has_alarm(server, |text| denies_store(text, server.as_str(), tie.as_str()))
+        };
+        members.voting().any(lacks).then_some(tie)
+    }
+
     /// Returns what the members have told that matters for a command.
     pub(in crate::elector) fn warnings(&self, members: &Members) -> MemberWarnings {
         let full = members.voting().filter(|it| self.has_full_disk(it)).cloned().collect();
-        let other_lacks_store = members.store().is_some_and(|(tie, _)| {
-            members.voting().any(|server| {
-                self.has_alarm(server, |text| denies_store(text, server.as_str(), tie.as_str()))
-            })
-        });
+        let other_lacks_store = self.store_lacked_by_other(members).is_some();
         let is_alarmed = |node: &&NodeId| {
             self.healths.of(node).is_some_and(|it| it.alarms.iter().any(|alarm| alarm.is_unsafe))
         };
@@ -98,6 +106,7 @@ impl Background {
     }
 
     /// Learns from the leader which members are there.
+    #[inline(never)]
     pub fn learn_presence(&mut self, leader: NodeId, report: PresenceReport) {
         self.told_verdict = report.verdict.map(|level| (leader.clone(), level));
         self.presences.learn(clock::now(), leader, report.absent);

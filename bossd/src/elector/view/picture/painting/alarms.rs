@@ -42,7 +42,7 @@ impl Background {
             && !snapshot.stuck;
         let frozen = "the main process of bossd stands still and has not demoted: the job may still be \
                       active there. Kill that process";
-        let spares = "no other server could take over, so it writes nothing to its disk for now: no \
+        let spares = "no other server could take over, so it avoids writes to its disk for now: no \
                       role moves, and no server gets a vote";
         let not_renewed = self.not_renewed.as_ref();
         let not_renewed = not_renewed.map(|why| format!("its certificate was not renewed: {why}"));
