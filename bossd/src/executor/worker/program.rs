@@ -164,10 +164,12 @@ async fn run_with(
         }
         Err(why) => (Err(why), None),
     };
-    let (left, had_orphans) = end_left(program, spared, group, survivor).await;
+    let (mut left, had_orphans) = end_left(program, spared, group, survivor).await;
     if let Some(below) = below.take() {
-        for pid in below.kill(spared).await.into_iter().filter(|pid| !left.contains(pid)) {
-            hold(pid, spared.spare(pid.cast_unsigned()));
+        for pid in below.kill(spared).await {
+            if !left.contains(&pid) {
+                left.extend(hold(pid, spared.spare(pid.cast_unsigned())));
+            }
         }
     }
     let OutputSoFar { lines, printed, .. } = said.into_inner();
