@@ -6,14 +6,18 @@
 //! kernel may use its pages for something else. While the node leads or has something to give up, both
 //! lock all code ([`WholeProgram`]).
 //!
+//! The compiler merges a function into its only caller. So large functions that a heartbeat does not
+//! need are marked `#[inline(never)]`, which lets the linker place them apart.
+//!
 //! A build without that layout, such as one for debugging, locks every page that was used.
 
+mod heap;
 mod layout;
 mod whole_program;
 
 use std::convert::Infallible;
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, OnceLock};
 
 use election::Span;
 use nix::libc;
@@ -23,6 +27,7 @@ use tracing::info;
 
 use crate::clock::{self, AlarmTimer};
 use crate::sys;
+pub use heap::shrink_heap_soon;
 pub use layout::Layout;
 pub(crate) use whole_program::{NotInMemory, WholeProgram};
 
@@ -31,6 +36,8 @@ static LAYOUT: OnceLock<Layout> = OnceLock::new();
 static IS_LOCKED: AtomicBool = AtomicBool::new(false);
 /// This process needs the [`WholeProgram`].
 static NEEDS_ALL: AtomicBool = AtomicBool::new(false);
+/// Keeps [`heap`] from lifting a lock of the [`WholeProgram`] that has just been taken.
+static CHANGING_LOCKS: Mutex<()> = Mutex::new(());
 
 /// Tells where the parts of the program are. Only the program bossd knows that.
 pub fn set_layout(layout: Layout) {
@@ -62,15 +69,14 @@ fn lock_what_is_used() -> Result<(), String> {
 }
 
 /// Gives back the parts of the program that are seldom used, again and again. They stay in the
-/// kernel's cache until it needs the room. This waits for no disk.
+/// kernel's cache until it needs the room. This waits for no disk, unless the [`heap`] is to shrink too.
 pub async fn keep_giving_back() -> Infallible {
-    if let Some(layout) = LAYOUT.get()
-        && let Ok(alarm) = AlarmTimer::new()
-    {
+    if let Ok(alarm) = AlarmTimer::new() {
         while alarm.set(clock::now().plus(BETWEEN_GIVING_BACK)).is_ok()
             && alarm.fired().await.is_ok()
         {
-            if !NEEDS_ALL.load(Ordering::Relaxed) {
+            heap::shrink_if_due();
+            if let Some(layout) = LAYOUT.get().filter(|_| !NEEDS_ALL.load(Ordering::Relaxed)) {
                 layout.give_back_seldom();
             }
         }

@@ -156,6 +156,16 @@ pub fn may_lock_more_than(limit: u64) -> bool {
     }
 }
 
+/// Gives the free pages of the heap to the kernel. Only the GNU C library has a call for that.
+#[cfg_attr(target_env = "gnu", expect(unsafe_code, reason = "no safe wrapper of it is in nix"))]
+pub fn trim_heap() {
+    #[cfg(target_env = "gnu")]
+    // SAFETY: the library touches only free memory, under its own locks.
+    unsafe {
+        libc::malloc_trim(0);
+    }
+}
+
 /// Returns whether a capability is in effect.
 fn has_capability(number: u32) -> bool {
     capabilities().is_some_and(|set| set >> number & 1 == 1)

@@ -107,7 +107,8 @@ pub fn check_again(config: &Config) -> Result<(), String> {
     let Some(place) = present_place(config) else { return Ok(()) };
     check_authorities(config)?;
     let file = section.credentials.as_deref();
-    let files = StoreFiles { credentials: file.map(read_secret).transpose()?, ca_pem: Vec::new() };
+    let files =
+        StoreFiles { credentials: file.map(read_secret).transpose()?, ..StoreFiles::default() };
     credentials(config, &files, &place)?;
     place.program().and_then(|argv| argv.first()).map_or(Ok(()), |path| check_program(path))
 }
@@ -208,7 +209,7 @@ pub fn read_for(
         }
         found.unwrap_or_default()
     };
-    Ok(StoreFiles { credentials, ca_pem })
+    Ok(StoreFiles { credentials, ca_pem: ca_pem.into() })
 }
 
 fn read_secret(path: &Path) -> Result<String, String> {
@@ -273,7 +274,7 @@ mod tests {
         set_mode(0o600).expect("ours");
         let files = read_for(Some(&section), address).expect("both are there");
         assert_eq!(files.credentials.as_deref(), Some("secret = geheim"));
-        assert_eq!(files.ca_pem, b"authorities");
+        assert_eq!(&*files.ca_pem, b"authorities");
     }
 
     #[test]

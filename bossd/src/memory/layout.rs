@@ -7,6 +7,8 @@ use std::ptr::{self, NonNull};
 
 use nix::sys::mman::{MmapAdvise, madvise, mlock, munlock};
 
+use super::CHANGING_LOCKS;
+
 /// The ranges of addresses of this program's sections. All of them are read-only pages of its file.
 #[derive(Debug)]
 pub struct Layout {
@@ -67,6 +69,7 @@ impl Layout {
 
     /// Reads all code and constants from the disk if necessary, and locks them.
     pub(super) fn lock_all(&self) -> nix::Result<()> {
+        let _changing = CHANGING_LOCKS.lock();
         // SAFETY: a lock changes no content.
         self.needed.iter().filter_map(parts).try_for_each(|(at, size)| unsafe { mlock(at, size) })
     }

@@ -71,7 +71,7 @@ impl CheckedStore {
                 .and_then(|_| config.store.as_ref()?.credentials.clone()),
             expiry_warning: store_files::expiry_warning(&config, credentials.as_ref())?,
             credentials,
-            ca_pem: files.ca_pem,
+            ca_pem: files.ca_pem.to_vec(),
             program: StoreProgram::at(address, &config),
             timing: config.cluster.state.timing,
             cluster: has_cluster.then(|| config.cluster.name.clone()),

@@ -18,6 +18,7 @@ use super::remote::Remote;
 use super::trial::{TrialResult, try_write};
 use crate::elector::look_ups::LookUps;
 use crate::ipc::store::StoreFiles;
+use crate::memory;
 use crate::program_store::ProgramStore;
 use crate::state::record::{NoRecord, RecordText};
 use crate::tls::AuthorityId;
@@ -206,7 +207,11 @@ impl OpenRecord {
 
     async fn check(&self, helpers: &Helpers) -> Result<FitnessResult, NoVerdict> {
         let object = self.beside(helpers).map_err(NoVerdict::Unreachable)?;
-        let verdict = fitness::examine(Rc::new(object), &self.access.text.place).await?;
+        let verdict = fitness::examine(Rc::new(object), &self.access.text.place).await;
+        if !matches!(verdict, Err(NoVerdict::Unreachable(_))) {
+            memory::shrink_heap_soon();
+        }
+        let verdict = verdict?;
         let (directory, kept) = (helpers.directory.clone(), verdict.clone());
         let written = spawn_blocking(move || {
             if let Err(error) = fitness::keep(&directory, &kept) {
