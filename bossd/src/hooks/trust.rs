@@ -106,10 +106,11 @@ fn names(path: &Path) -> VecDeque<OsString> {
 }
 
 fn check_entry(path: &Path, meta: &std::fs::Metadata) -> Result<(), Distrust> {
-    let own = nix::unistd::geteuid().as_raw();
-    if meta.uid() != 0 && meta.uid() != own {
+    // A system call, which the files of root do not need.
+    let own = || nix::unistd::geteuid().as_raw();
+    if meta.uid() != 0 && meta.uid() != own() {
         let path = path.to_owned();
-        return Err(Distrust::Owner { path, owner: meta.uid(), wanted: own });
+        return Err(Distrust::Owner { path, owner: meta.uid(), wanted: own() });
     }
     // The mode of a link means nothing: a link cannot be written, only replaced.
     let sticky_directory = meta.is_dir() && meta.mode() & STICKY != 0;
