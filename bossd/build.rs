@@ -5,6 +5,11 @@ use std::path::PathBuf;
 use std::{env, fs};
 
 const LIST: &str = "at-rest.txt";
+const ONLY_THE_BOSS: &str = "[boss]";
+/// The cryptography has variants for different processors. The list names only those of the processor
+/// that it was made on.
+const OF_OTHER_PROCESSORS: [&str; 3] =
+    ["*4ring4aead7aes_gcm*", "*4ring4aead3gcm*", "*8chacha208backends*"];
 
 fn main() {
     println!("cargo::rerun-if-changed={LIST}");
@@ -31,21 +36,24 @@ fn is_possible() -> bool {
         && !has_own_linker
 }
 
-/// Each function has a section, whose name begins with `.text.` or `.text.unlikely.`. The
-/// assembler code that encrypts packets has no such names. Two large tables of the cryptography are
-/// needed only for handshakes.
+/// The list names what followers run, and then what only the boss runs. A follower gives that part back.
+/// The assembler code that encrypts packets and renews their keys is selected by its files. Two large
+/// tables of the cryptography are needed only for handshakes.
 fn script(list: &str) -> String {
-    let patterns = list.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
-    let sections: Vec<_> =
-        patterns.map(|pattern| format!("*(.text.{pattern} .text.unlikely.{pattern})")).collect();
-    let sections = sections.join("\n");
+    let mut patterns = list.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
+    let followers = patterns.by_ref().take_while(|line| *line != ONLY_THE_BOSS);
+    let followers = sections(followers.chain(OF_OTHER_PROCESSORS));
+    let boss = sections(patterns);
     format!(
-        "SECTIONS {{ .at_rest : {{ *aes*(.text) *ghash*(.text) {sections} }} }} INSERT BEFORE .text;
+        "SECTIONS {{
+            .at_rest : {{ *aes*(.text) *ghash*(.text) {followers} *sha512*(.text) }}
+            .of_the_boss : {{ {boss} }}
+        }} INSERT BEFORE .text;
         SECTIONS {{ .handshakes : {{ *(.rodata.*nistz256_precomputed .rodata.*k25519Precomp) }} }}
             INSERT BEFORE .eh_frame_hdr;
         boss_handshakes = ADDR(.handshakes);
         boss_code = ADDR(.at_rest);
-        boss_seldom_code = ADDR(.text);
+        boss_seldom_code = ADDR(.at_rest) + SIZEOF(.at_rest);
         boss_code_end = ADDR(.text) + SIZEOF(.text);
         boss_constants = ADDR(.rodata);
         boss_constants_end = ADDR(.rodata) + SIZEOF(.rodata);
@@ -54,6 +62,12 @@ fn script(list: &str) -> String {
         boss_unwinding = ADDR(.eh_frame_hdr);
         boss_unwinding_end = ADDR(.eh_frame) + SIZEOF(.eh_frame);\n"
     )
+}
+
+/// Each function has a section, whose name begins with `.text.` or `.text.unlikely.`.
+fn sections<'a>(patterns: impl Iterator<Item = &'a str>) -> String {
+    let section = |pattern| format!("*(.text.{pattern} .text.unlikely.{pattern})");
+    patterns.map(section).collect::<Vec<_>>().join("\n")
 }
 
 fn variable(name: &str) -> String {

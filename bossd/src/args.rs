@@ -74,6 +74,7 @@ pub struct StoreChecking {
 pub const USAGE_STATUS: u8 = sysexits::USAGE;
 
 /// Parses the arguments of this process. Prints a text and exits if they ask for help or are wrong.
+#[inline(never)]
 pub fn parse_args() -> Args {
     parse_args_from(std::env::args_os()).unwrap_or_else(|error| {
         let status = status_of(&error);

@@ -10,6 +10,7 @@ use election::{ExecutorAlarm, Level, NodeId, Note};
 use tracing::{debug, info, warn};
 
 /// Logs one event of the election, with its kind and its fields.
+#[inline(never)]
 pub fn tell(me: &NodeId, note: &Note) {
     let (boss_epoch, boss_term, boss_rule) = (epoch(note), term(note), note.rule());
     let boss_peer = peer(note).filter(|peer| *peer != me).map(NodeId::as_str);

@@ -102,6 +102,7 @@ impl Question {
 }
 
 /// `bossd --look-up QUESTION`: writes the answer to standard output. Returns the exit status.
+#[inline(never)]
 pub fn run(question: &str) -> u8 {
     let Ok(question) = serde_json::from_str::<Question>(question) else { return sysexits::USAGE };
     let (sender, answers) = mpsc::channel();

@@ -65,6 +65,7 @@ impl Forwards {
     }
 
     /// Handles a request from this node's control socket.
+    #[inline(never)]
     pub(super) fn take(
         &mut self,
         request: Request,

@@ -119,6 +119,7 @@ impl SenderState {
 
 impl Driver {
     /// Sends the message of an operator to all members that are there.
+    #[inline(never)]
     pub(super) fn handle_say(&mut self, request: SayRequest) {
         let SayRequest { text, reply } = request;
         // A client that has given up was told to try again.
@@ -153,6 +154,7 @@ impl Driver {
     }
 
     /// Handles a message from another member.
+    #[inline(never)]
     pub(super) fn handle_said(&mut self, peer: &str, said: Said) {
         let (now, state) = (clock::now(), Arc::clone(self.node.state()));
         if let Err(why) = check(peer, self.background.me(), &state.members, &said) {

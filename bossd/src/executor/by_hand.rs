@@ -109,6 +109,7 @@ fn can_be_true(survivors: &Survivors) -> bool {
 }
 
 /// Runs the command and returns the exit status.
+#[inline(never)]
 pub fn run(path: &Path) -> u8 {
     let config = match remembered::configuration(path) {
         Ok(config) => config,

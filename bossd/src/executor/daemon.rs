@@ -345,6 +345,7 @@ impl Daemon {
         self.end_late_stop(now);
     }
 
+    #[inline(never)]
     fn handle_outcome(&mut self, now: Moment, outcome: Outcome) {
         let outcome = self.transitions.finished(outcome);
         if let Some(Outcome::Promoted { success, why_not }) = &outcome

@@ -249,6 +249,7 @@ impl Proxy {
     }
 
     /// Does what has become due. Returns whether the node has got an input.
+    #[inline(never)]
     pub fn advance(&mut self, now: Moment, node: &mut Node) -> bool {
         let is_late = |it: &mut Outstanding| it.sent.plus(it.patience).over_when_both(now);
         if let Some(late) = self.outstanding.take_if(is_late) {

@@ -1,5 +1,5 @@
 //! Writes `bossd/at-rest.txt`, the list of the functions that bossd runs at rest. The linker puts them
-//! together, so that a follower needs fewer pages. [`tracer`] finds them in a running cluster, and
+//! together, so that a follower needs fewer pages. [`tracer`] finds them in running clusters, and
 //! [`patterns`] turns their names into the list.
 
 mod patterns;
@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use anyhow::{Context, ensure};
 
-use crate::contender::{Boss, Contender, HOSTS, Service};
+use crate::contender::{Boss, Contender, Service};
 use crate::field::pass;
 
 /// A function of a program or a library.
@@ -25,39 +25,62 @@ struct Function {
     name: String,
 }
 
+/// Functions by their places in the list of all, in the order for the linker.
+#[derive(Debug, Default)]
+struct Used {
+    by_followers: Vec<usize>,
+    by_the_boss: Vec<usize>,
+}
+
 pub fn write_list() -> anyhow::Result<()> {
     let all = functions(&harness::bossd(), &[])?;
-    let mut cluster = Boss::in_realtime(Service::Four);
-    let boss = cluster.settled();
-    pass(SETTLING);
-    let processes: Vec<_> = (0..HOSTS).flat_map(|host| cluster.daemon(host)).collect();
-    let hooks = cluster.lines().len();
-    let mut calls = tracer::first_calls(&processes, &all, WATCHING)?;
-    ensure!(cluster.lines().len() == hooks, "the boss has changed: try again on an idle machine");
-    // What a follower's election runs for each heartbeat comes first, in the order of its calls.
-    let of_follower = cluster.processes((boss + 1) % HOSTS).into_iter();
-    let election = of_follower.filter(|(what, _)| *what == "network process").map(|(_, pid)| pid);
-    let election: Vec<_> = election.collect();
-    ensure!(!election.is_empty(), "a follower has ended while it was traced");
-    calls.sort_by_key(|call| (!election.contains(&call.thread), call.thread));
-    let loops = (0..all.len()).filter(|function| is_loop(&all[*function].name));
-    let used: Vec<_> = calls.iter().map(|call| call.function).chain(loops).collect();
-    let lines = patterns::select(&all, &used);
+    let mut used = Used::default();
+    trace(Boss::in_realtime(Service::Four), &all, &mut used)?;
+    trace(Boss::pair(Service::Four), &all, &mut used)?;
+    used.by_followers.extend((0..all.len()).filter(|function| is_loop(&all[*function].name)));
+    used.by_the_boss.retain(|function| !used.by_followers.contains(function));
+    let [followers, boss] =
+        [used.by_followers, used.by_the_boss].map(|used| patterns::select(&all, &used).join("\n"));
     let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../bossd/at-rest.txt");
-    fs::write(path, format!("{HEAD}{}\n", lines.join("\n"))).context(path)?;
-    println!("bossd/at-rest.txt has {} patterns. Build bossd again.", lines.len());
+    fs::write(path, format!("{HEAD}{followers}\n{ONLY_THE_BOSS}\n{boss}\n")).context(path)?;
+    println!("bossd/at-rest.txt is written. Build bossd again.");
+    Ok(())
+}
+
+/// Adds the functions that this cluster calls at rest.
+fn trace(mut cluster: Boss, all: &[Function], used: &mut Used) -> anyhow::Result<()> {
+    let boss = cluster.settled();
+    // Most hooks are scripts, whose first line is checked every second.
+    cluster.add_script((boss + 1) % cluster.hosts());
+    pass(SETTLING);
+    let processes: Vec<_> = (0..cluster.hosts()).flat_map(|host| cluster.daemon(host)).collect();
+    let (of_boss, hooks) = (cluster.daemon(boss), cluster.lines().len());
+    let mut calls = tracer::first_calls(&processes, all, WATCHING)?;
+    ensure!(cluster.lines().len() == hooks, "the boss has changed: try again on an idle machine");
+    // What the election runs for each heartbeat comes first, in the order of its calls.
+    let named = (0..cluster.hosts()).flat_map(|host| cluster.processes(host));
+    let elections = named.filter(|(what, _)| *what == "network process").map(|(_, pid)| pid);
+    let elections: Vec<_> = elections.collect();
+    ensure!(elections.len() == cluster.hosts(), "a server has ended while it was traced");
+    calls.sort_by_key(|call| (!elections.contains(&call.thread), call.thread));
+    for call in calls {
+        let is_boss = of_boss.contains(&call.process);
+        let list = if is_boss { &mut used.by_the_boss } else { &mut used.by_followers };
+        list.push(call.function);
+    }
     Ok(())
 }
 
 /// Returns whether a function is the body of a thread that lasts. It was called before the tracer came.
 fn is_loop(name: &str) -> bool {
-    const THREADS: [&str; 6] = [
+    const THREADS: [&str; 7] = [
         "8blocking4pool",
         "7storage",
         "10state_json",
         "7control6server",
         "10job_thread",
         "7network",
+        "5store6thread",
     ];
     let is_thread = name.contains("__rust_begin_short_backtrace");
     name.ends_with("5bossd4main") || is_thread && THREADS.iter().any(|module| name.contains(module))
@@ -83,7 +106,9 @@ const HEAD: &str = "\
 # The functions that bossd runs at rest, for the linker (build.rs). Do not edit this file:
 # `cargo run --release -p bench -- --at-rest` writes it. An outdated list only costs memory.
 ";
+/// `bossd/build.rs` divides the list at this line.
+const ONLY_THE_BOSS: &str = "[boss]";
 /// What follows from the start is over by then.
-const SETTLING: Duration = Duration::from_secs(5);
+const SETTLING: Duration = Duration::from_secs(15);
 /// Some work is done only once a minute.
 const WATCHING: Duration = Duration::from_secs(100);

@@ -4,7 +4,7 @@
 use harness::boot_ns;
 use nix::unistd::Pid;
 
-use crate::contender::{Boss, Contender, HOSTS, Keepalived, Service, USUAL};
+use crate::contender::{Boss, Contender, Keepalived, Service, USUAL};
 use crate::field::{Settings, pass};
 use crate::idle::megabytes;
 use crate::proc::{self, cpu_ns};
@@ -20,7 +20,7 @@ pub fn run(settings: &Settings, part: &mut Part) -> Vec<Box<dyn Contender>> {
         let acting = contender.settled();
         let name = contender.name();
         part.enter(name.clone(), contender.configured());
-        for (role, host) in [("boss", acting), ("follower", (acting + 1) % HOSTS)] {
+        for (role, host) in [("boss", acting), ("follower", (acting + 1) % contender.hosts())] {
             watched.push((name.clone(), role, contender.daemon(host)));
         }
         let processes = contender.processes(acting).into_iter();
@@ -54,6 +54,7 @@ fn start(settings: &Settings) -> Vec<Box<dyn Contender>> {
     }
     if settings.has("boss") {
         all.push(Box::new(Boss::in_realtime(Service::Four)));
+        all.push(Box::new(Boss::pair(Service::Four)));
     }
     all
 }

@@ -107,8 +107,17 @@ pub fn running(pids: impl IntoIterator<Item = Pid>, program: &str) -> Vec<Pid> {
 }
 
 pub fn parent(pid: Pid) -> Option<Pid> {
+    relative(pid, "PPid:")
+}
+
+pub fn process_of(thread: Pid) -> Option<Pid> {
+    relative(thread, "Tgid:")
+}
+
+/// Returns the process that a field of /proc/PID/status names.
+fn relative(pid: Pid, field: &str) -> Option<Pid> {
     let text = fs::read_to_string(format!("/proc/{pid}/status")).ok()?;
-    let line = text.lines().find_map(|line| line.strip_prefix("PPid:"))?;
+    let line = text.lines().find_map(|line| line.strip_prefix(field))?;
     line.trim().parse().ok().map(Pid::from_raw)
 }
 

@@ -66,7 +66,7 @@ pub fn judge(results: &Results) -> Vec<Verdict> {
     let four = format!("{LAN}{FOUR}");
     let worker = "boss lan, 4 addresses, 4 checks: memory of the worker";
     limit(duties::PART, &four, &duties::memory("worker"), 3.0, worker, " MB");
-    for name in [four, format!("{LAN}, realtime{FOUR}")] {
+    for name in [four, format!("{LAN}, realtime{FOUR}"), format!("boss pair, realtime{FOUR}")] {
         for role in ["boss", "follower"] {
             let title = format!("{name}: memory of a {role}");
             limit(duties::PART, &name, &duties::memory(role), 6.0, &title, " MB");

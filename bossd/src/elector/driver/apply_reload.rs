@@ -70,6 +70,7 @@ impl Reloading {
 
 impl Driver {
     /// Handles a request on the control socket.
+    #[inline(never)]
     pub(super) fn handle_reload_asked(&mut self, request: ReloadRequest) {
         let ReloadRequest { by, reply } = request;
         info!("reload asked for by {by}");
@@ -117,6 +118,7 @@ impl Driver {
         }
     }
 
+    #[inline(never)]
     pub(super) fn handle_checked(&mut self, (number, found): CheckedFiles) {
         if self.reloading.until.is_none() || number != self.reloading.checks {
             return;

@@ -10,6 +10,7 @@ use crate::ipc::{self, HookFacts, RoleOrder, ToElector, ToExecutor, transition_i
 use crate::{journal, sysexits};
 
 impl Driver {
+    #[inline(never)]
     pub(super) fn handle_executor(&mut self, message: ToElector) {
         match message {
             ToElector::Alive => return self.executor_watch.heard(clock::now()),

@@ -16,6 +16,7 @@ use crate::state::record::RecordText;
 use crate::tls::TlsMaterial;
 
 impl Driver {
+    #[inline(never)]
     pub(super) fn handle_store(&mut self, news: StoreNews) {
         self.store.handle(&mut self.node, news);
         self.pictured = None;

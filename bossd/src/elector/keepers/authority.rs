@@ -118,6 +118,7 @@ impl Authorities {
 
 impl Driver {
     /// Handles what a member reports about its certificate.
+    #[inline(never)]
     pub(crate) fn handle_certificate(&mut self, peer: &str, certificate: Certificate) {
         let Certificate { not_after_s, details } = certificate;
         let renews = details.as_ref().is_some_and(|details| details.renews);

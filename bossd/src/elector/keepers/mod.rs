@@ -60,6 +60,7 @@ impl Driver {
 
     /// Handles a change of the cluster state: informs the peer layer, logs the changes, and applies
     /// the new settings.
+    #[inline(never)]
     fn handle_new_state(&mut self, state: &Arc<ClusterState>) {
         if self.unborn && !state.is_unborn() {
             self.unborn = false;

@@ -25,6 +25,7 @@ impl Driver {
     /// Handles the end of the executor. Its effects may still be active, so the lease is held until
     /// they are cleaned up. This process does that only if no other process will and it has the
     /// rights.
+    #[inline(never)]
     pub(crate) fn handle_executor_gone(&mut self, cleaned: &mpsc::UnboundedSender<bool>) {
         self.background.executor_gone = true;
         self.pictured = None;

@@ -78,6 +78,7 @@ impl Driver {
         }
     }
 
+    #[inline(never)]
     fn tell_presence(&mut self, now: Moment, status: &Status) {
         self.background.short_roles.see(now, &status.roles);
         if status.this.standing == Standing::Leader {

@@ -108,31 +108,36 @@ impl Driver {
         let committed = self.node.committed();
         let leads = committed.is_some();
         if !self.roster.is_current(state, leads) {
-            let links = self.peers.links();
-            let before = self.roster.state.clone();
-            self.roster.take(state, leads, |name| {
-                links.iter().any(|link| link.connected && link.peer == name.as_str())
-            });
-            // An observer that is not a member has no connections of this kind.
-            let follows = self.background.config().node.attach == Attach::Follows;
-            let members = if follows { Vec::new() } else { self.roster.members() };
-            self.peers.set_members(members);
-            self.pass_on_addresses();
-            if before.is_none_or(|before| before.members != state.members) {
-                self.background.set_members(&state.members);
-                self.authorities.forget_removed(&state.members);
-                let me = state.members.find(self.background.me());
-                let is_voter = me.is_some_and(|me| me.kind == Kind::Voter);
-                if !self.background.config().may_be_boss() {
-                    self.executor.send(ToExecutor::CanBeBoss(is_voter));
-                }
-            }
+            self.renew_roster(state, leads);
         }
         let is_committed = committed == Some(true) && !state.is_unborn();
         let notice = is_committed.then_some(state.version);
         if notice != self.roster.notice {
             self.roster.notice = notice;
             self.peers.set_notice(notice.map(|_| self.notice_of(state)));
+        }
+    }
+
+    #[inline(never)]
+    fn renew_roster(&mut self, state: &Arc<ClusterState>, leads: bool) {
+        let links = self.peers.links();
+        let before = self.roster.state.clone();
+        self.roster.take(state, leads, |name| {
+            links.iter().any(|link| link.connected && link.peer == name.as_str())
+        });
+        // An observer that is not a member has no connections of this kind.
+        let follows = self.background.config().node.attach == Attach::Follows;
+        let members = if follows { Vec::new() } else { self.roster.members() };
+        self.peers.set_members(members);
+        self.pass_on_addresses();
+        if before.is_none_or(|before| before.members != state.members) {
+            self.background.set_members(&state.members);
+            self.authorities.forget_removed(&state.members);
+            let me = state.members.find(self.background.me());
+            let is_voter = me.is_some_and(|me| me.kind == Kind::Voter);
+            if !self.background.config().may_be_boss() {
+                self.executor.send(ToExecutor::CanBeBoss(is_voter));
+            }
         }
     }
 

@@ -128,6 +128,7 @@ impl Health {
     }
 
     /// Decodes another member's report, and what it knows about lost members.
+    #[inline(never)]
     pub fn of_body(body: &[u8]) -> Result<(Self, Vec<LostMember>), SchemaError> {
         let (mut health, extensions): (Self, _) = decode(body)?;
         if let Some(bytes) = extensions.get(&FOLLOWERS) {

@@ -154,6 +154,7 @@ pub fn decode(frame: &Frame, sender: FrameSender) -> Result<Received, SchemaErro
 }
 
 /// Decodes a body whose extensions this version does not know.
+#[inline(never)]
 fn read<T: serde::de::DeserializeOwned>(body: &[u8]) -> Result<T, SchemaError> {
     extensions::decode(body).map(|(body, _)| body)
 }

@@ -51,6 +51,7 @@ impl Daemon {
     }
 
     /// Handles the end of a start: the process runs, or could not be started.
+    #[inline(never)]
     pub(super) fn handle_elector_started(&mut self, started: io::Result<StartedElector>) {
         self.starting = None;
         // A demote that was stuck may have succeeded meanwhile, while its record still waits for a

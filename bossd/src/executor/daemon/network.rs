@@ -15,6 +15,7 @@ impl Daemon {
         }
     }
 
+    #[inline(never)]
     pub(super) fn handle_network(&mut self, now: Moment, news: NetworkNews) {
         match news {
             NetworkNews::Addresses(addresses) => {

@@ -185,6 +185,7 @@ impl Daemon {
     }
 
     /// The elector has accepted or refused the files.
+    #[inline(never)]
     pub(super) fn handle_taken(&mut self, taken: Result<AppliedReload, Vec<String>>) {
         let Some(UnderWay { stage: ReloadStage::Offered(_), .. }) = &self.reloads.under_way else {
             return;

@@ -109,6 +109,7 @@ impl Daemon {
         self.whole_program.set_needed(clock::now(), is_needed);
     }
 
+    #[inline(never)]
     fn carry_out(&mut self, order: &Order) {
         match *order {
             Order::MarkActing(permit) => self.mark_acting(permit),
@@ -220,6 +221,7 @@ impl Daemon {
     }
 
     /// Handles the end of a write.
+    #[inline(never)]
     pub(super) fn handle_recorded(&mut self, recorded: Recorded) {
         let Recorded { result, says_acting } = recorded;
         match self.recording.take() {

@@ -17,6 +17,7 @@ use crate::tls::{TlsMaterial, signing};
 const SIGNING: Span = Span::from_secs(10);
 
 impl Daemon {
+    #[inline(never)]
     pub(super) fn handle_renewal(&mut self, now: Moment, order: RenewalOrder) {
         let Some(serving) = &self.environment.serving else { return };
         let in_use = serving.tls.clone();

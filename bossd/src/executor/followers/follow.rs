@@ -22,6 +22,7 @@ pub(crate) use urgent::StopStep;
 use urgent::UrgentStop;
 
 /// Handles an event and returns the exit status. Problems are written to standard error.
+#[inline(never)]
 pub fn run(target: &str, event: &str) -> u8 {
     let variable = |name: &str| std::env::var(name).unwrap_or_default();
     let urgent = variable("BOSS_URGENT") == "1";

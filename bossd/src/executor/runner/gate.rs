@@ -90,6 +90,7 @@ pub fn asked_for() -> Option<HookSource> {
 
 /// Waits for the byte that opens the gate and becomes the hook. Returns the exit status if that
 /// does not happen.
+#[inline(never)]
 pub fn run(asked: HookSource) -> u8 {
     let Ok(Some(command)) = wait(asked) else { return CLOSED };
     let become_program = |program: &Path, words: &[&OsStr]| {

@@ -16,6 +16,7 @@ use crate::account::{Account, Ids};
 use crate::hooks::trust;
 
 /// Returns the exit status if the script does not start.
+#[inline(never)]
 pub fn run(words: &[String]) -> u8 {
     let Err(why) = become_script(words);
     eprintln!("{REFUSAL}{}", why.replace('\n', " "));

@@ -15,9 +15,11 @@ use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::Pid;
 
 use super::{Function, functions};
+use crate::proc::process_of;
 
 /// The first call of a function in a process.
 pub(super) struct Call {
+    pub(super) process: Pid,
     pub(super) thread: Pid,
     /// Its place in the list of all functions.
     pub(super) function: usize,
@@ -58,7 +60,8 @@ fn watch(
             WaitStatus::Stopped(thread, Signal::SIGTRAP) => {
                 let address = remove_breakpoint(thread, first_bytes)?;
                 let function = all.partition_point(|function| function.address < address);
-                calls.push(Call { thread, function });
+                let process = process_of(thread).context("a thread that stands has ended")?;
+                calls.push(Call { process, thread, function });
                 ptrace::cont(thread, None)
             }
             WaitStatus::Stopped(thread, signal) => ptrace::cont(thread, signal),

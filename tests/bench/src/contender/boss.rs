@@ -1,9 +1,9 @@
-//! boss as a contender: three voters with the harness's witness hook. Each runs its own copy of the
-//! binary.
+//! boss as a contender: three voters, or two and a record in a store, with the harness's witness hook.
+//! Each runs its own copy of the binary.
 
 use std::ffi::OsString;
 use std::fs;
-use std::os::unix::fs::symlink;
+use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::PathBuf;
 use std::process::Stdio;
 use std::sync::Arc;
@@ -11,8 +11,9 @@ use std::sync::Arc;
 use bossctl::playground::cluster::Place;
 use control::model::Standing;
 use harness::judge::{Line, Violation, judge};
+use harness::store::with_record;
 use harness::{Acting, Bed, bossctl, bossd, until};
-use network::{Bounds, Lan, listen, names};
+use network::{Bounds, Lan, RemoteStore, listen, names};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 use tempfile::TempDir;
@@ -27,6 +28,8 @@ pub struct Boss {
     timing: &'static str,
     service: Service,
     bed: Bed,
+    /// Has the third vote, if there are only two servers.
+    store: Option<RemoteStore>,
     /// Other clusters can be on the same hosts.
     lan: Arc<Lan>,
     binaries: Vec<PathBuf>,
@@ -38,6 +41,8 @@ pub struct Boss {
 const MEMORY: &str = "/dev/shm";
 /// The name of the contender of [`Boss::in_realtime`].
 const REALTIME: &str = "lan, realtime";
+/// The name of the contender of [`Boss::pair`].
+const PAIR: &str = "pair, realtime";
 
 impl Boss {
     /// Starts three nodes with these lines of `[timing]`.
@@ -49,6 +54,11 @@ impl Boss {
     /// other contenders on the machine then get the processor later.
     pub fn in_realtime(service: Service) -> Self {
         Self::start(REALTIME, "profile = \"lan\"", service)
+    }
+
+    /// The same for two servers and a record in a store. This contender is only for measurements at rest.
+    pub fn pair(service: Service) -> Self {
+        Self::start(PAIR, "profile = \"pair\"", service)
     }
 
     /// Starts a further cluster on the same hosts, which runs the same copies of the binary.
@@ -64,23 +74,28 @@ impl Boss {
         binaries: Option<&[PathBuf]>,
         (name, timing, service): (&'static str, &'static str, Service),
     ) -> Self {
-        let mut plan = harness::plan(&names()[..HOSTS]);
+        let store = (name == PAIR).then(|| done(RemoteStore::start(&lan)));
+        let hosts = HOSTS - usize::from(store.is_some());
+        let mut plan = harness::plan(&names()[..hosts]);
         plan.timing = String::from(timing);
         // A short hold-off, so that a node that resigned can act again in the next round.
         plan.election = format!("hold-off = \"1s\"\n{}", sections(service));
+        if let Some(store) = &store {
+            plan = with_record(plan, &store.address("bench"));
+        }
         let place = |host| {
             let enter = ["ip", "netns", "exec", lan.host(host).name()];
             let mut address = listen(host);
             address.set_port(address.port() + number);
             Place { address, launcher: enter.map(OsString::from).to_vec() }
         };
-        let bed = Bed::prepare_at(&plan, &(0..HOSTS).map(place).collect::<Vec<_>>());
+        let bed = Bed::prepare_at(&plan, &(0..hosts).map(place).collect::<Vec<_>>());
         let copy = |host: usize| {
             let to = bed.node(host).dir.join("bossd");
             fs::copy(bossd(), &to).expect("our own directory");
             to
         };
-        let binaries = binaries.map_or_else(|| (0..HOSTS).map(copy).collect(), <[_]>::to_vec);
+        let binaries = binaries.map_or_else(|| (0..hosts).map(copy).collect(), <[_]>::to_vec);
         let run = |host: usize| {
             let run = TempDir::with_prefix_in("bench-run-", MEMORY).expect("memory");
             let at = bed.node(host).dir.join("run");
@@ -88,16 +103,27 @@ impl Boss {
             symlink(run.path(), &at).expect("our own directory");
             run
         };
-        let runs = (0..HOSTS).map(run).collect();
-        let mut all = Self { name, timing, service, bed, lan, binaries, _runs: runs };
-        for host in 0..HOSTS {
+        let runs = (0..hosts).map(run).collect();
+        let mut all = Self { name, timing, service, bed, store, lan, binaries, _runs: runs };
+        for host in 0..hosts {
             fs::create_dir(all.bed.node(host).dir.join(HEALTH)).expect("our own directory");
-            if name == REALTIME {
+            if all.is_realtime() {
                 all.bed.allow_realtime(host);
             }
             all.run(host);
         }
         all
+    }
+
+    /// Gives a host another hook, which is a shell script and does nothing.
+    pub fn add_script(&self, host: usize) {
+        let path = self.bed.node(host).dir.join("hooks.d/20-script");
+        fs::write(&path, "#!/bin/sh\n").expect("our own directory");
+        fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).expect("our own file");
+    }
+
+    fn is_realtime(&self) -> bool {
+        [REALTIME, PAIR].contains(&self.name)
     }
 
     /// Returns the file that makes a host ill.
@@ -139,7 +165,7 @@ impl Boss {
             let log = fs::read_to_string(self.bed.node(host).log()).unwrap_or_default();
             log.lines().filter(|line| line.contains(FAILED_DEMOTE)).count()
         };
-        (0..HOSTS).map(count).sum()
+        (0..self.hosts()).map(count).sum()
     }
 
     /// Returns the process of a host that has this option. The executor's stand-in is another child of
@@ -160,13 +186,22 @@ impl Contender for Boss {
 
     fn configured(&self) -> String {
         format!(
-            "`[timing] {}`, three voters of equal rights, one hook that writes down its calls{}, \
+            "`[timing] {}`, {}, one hook that writes down its calls{}, \
              runner `direct`, electors as root, the run directory in memory as `/run` is, `hold-off = \"1s\"`, \
              `realtime = \"{}\"`",
             self.timing.replace('\n', ", "),
+            if self.store.is_some() {
+                "two voters and a record in a store"
+            } else {
+                "three voters of equal rights"
+            },
             self.service.configured(),
-            if self.name == REALTIME { "auto" } else { "off" }
+            if self.is_realtime() { "auto" } else { "off" }
         )
+    }
+
+    fn hosts(&self) -> usize {
+        self.binaries.len()
     }
 
     fn settled(&mut self) -> usize {
@@ -247,7 +282,7 @@ impl Contender for Boss {
     }
 
     fn hand_on(&mut self, host: usize) -> bool {
-        let to = &self.bed.node((host + 1) % HOSTS).name;
+        let to = &self.bed.node((host + 1) % self.hosts()).name;
         let socket = self.bed.node(host).socket();
         // A node that handed over a moment ago may still be held off.
         until("a switchover that is accepted", || {
@@ -282,7 +317,7 @@ impl Contender for Boss {
         // A hook that was killed at its deadline does not record its end, and boss is not
         // responsible for what it leaves. This happens if the machine is too slow for the profile.
         let failed = self.failed_demotes();
-        for host in 0..HOSTS {
+        for host in 0..self.hosts() {
             let node = self.bed.node(host);
             eprintln!("--- {}\n{}", node.name, node.log_tail(LOG_LINES));
         }

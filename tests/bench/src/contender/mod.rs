@@ -27,6 +27,11 @@ pub trait Contender: Send {
     /// Describes the configuration for the results.
     fn configured(&self) -> String;
 
+    /// Returns the number of hosts that run the daemon.
+    fn hosts(&self) -> usize {
+        HOSTS
+    }
+
     /// Waits until one host acts and both others could take over. Returns the one that acts.
     fn settled(&mut self) -> usize;
 

@@ -2,6 +2,7 @@
 //! build, which `tests/run` gives to this suite.
 
 use std::fs;
+use std::process::Command;
 
 use harness::{Bed, bossd, until};
 use nix::unistd::Pid;
@@ -17,8 +18,7 @@ struct Code {
 
 #[test]
 fn the_boss_locks_all_its_code_and_a_follower_gives_back_what_it_does_not_run() {
-    let program = fs::read(bossd()).expect("it was built");
-    if !program.windows(SECTION.len()).any(|bytes| bytes == SECTION) {
+    if !has_layout() {
         return println!("SKIPPED the_boss_locks_all_its_code: BOSSD is no release build");
     }
     if !crate::allowed() {
@@ -52,6 +52,24 @@ fn the_boss_locks_all_its_code_and_a_follower_gives_back_what_it_does_not_run() 
     // The kernel may unmap locked pages, until the lock is renewed.
     until("a boss with all its code", || code_of(second.index).iter().all(is_whole).then_some(()));
     bed.judge(Some(&second));
+}
+
+#[test]
+fn a_follower_keeps_the_code_that_encrypts_its_packets_on_any_processor() {
+    if !has_layout() {
+        return println!("SKIPPED a_follower_keeps_the_code: BOSSD is no release build");
+    }
+    let symbols = Command::new("nm").arg("--numeric-sort").arg(bossd()).output().expect("binutils");
+    let symbols = String::from_utf8(symbols.stdout).expect("ASCII");
+    let (kept, given_back) = symbols.split_once(" boss_seldom_code\n").expect("a layout has it");
+    let encrypts = |symbol: &&str| symbol.contains(" t ") && symbol.contains("4ring4aead7aes_gcm");
+    assert!(kept.lines().any(|symbol| encrypts(&symbol)), "ring has renamed its module");
+    assert_eq!(given_back.lines().find(encrypts), None);
+}
+
+fn has_layout() -> bool {
+    let program = fs::read(bossd()).expect("it was built");
+    program.windows(SECTION.len()).any(|bytes| bytes == SECTION)
 }
 
 /// Reads the ranges of a process, see proc_pid_smaps(5).

@@ -186,6 +186,7 @@ fn publish(term: Term, state: &ClusterState) -> Frame {
     frame(kind::PUBLISH, term, StateDoc::from(state), &extensions)
 }
 
+#[inline(never)]
 fn read_publish(bytes: &[u8]) -> Result<(Term, Message), SchemaError> {
     let (term, message) = read(bytes, |doc: StateDoc, extensions| {
         let mut state: ClusterState = doc.try_into()?;
