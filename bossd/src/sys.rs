@@ -1,5 +1,7 @@
-//! Direct system calls: to reboot this host by force, to drop capabilities, and to avoid waits for
-//! the CPU. A boss whose loop stops for the length of a lease loses the lease. So the election
+//! Direct system calls: to reboot this host by force, to drop capabilities, to free memory, and to
+//! avoid waits for the CPU.
+//!
+//! A boss whose loop stops for the length of a lease loses the lease. So the election
 //! thread runs with realtime priority, where the limits allow it.
 //!
 //! The permit's loop of the executor is not realtime. Its wait4(2) makes the kernel remove the
@@ -163,6 +165,17 @@ pub fn trim_heap() {
     // SAFETY: the library touches only free memory, under its own locks.
     unsafe {
         libc::malloc_trim(0);
+    }
+}
+
+/// Keeps large blocks out of the heap, where they would stay locked after their use. By default, the GNU
+/// C library does so only until it has freed one. Call this before the first thread starts.
+#[cfg_attr(target_env = "gnu", expect(unsafe_code, reason = "no safe wrapper of it is in nix"))]
+pub fn keep_large_blocks_apart() {
+    #[cfg(target_env = "gnu")]
+    // SAFETY: this only fixes a setting at the value that it has at the start.
+    unsafe {
+        libc::mallopt(libc::M_MMAP_THRESHOLD, 128 * 1024);
     }
 }
 

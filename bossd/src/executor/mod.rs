@@ -58,7 +58,7 @@ use self::daemon::Signal;
 use self::environment::Environment;
 use self::error::{ExecutorError, system};
 use self::record::remembered;
-use crate::{clock, journal, logging, memory, sysexits, systemd};
+use crate::{clock, journal, logging, memory, sys, sysexits, systemd};
 
 /// How long a start waits for the right time: as long as for an address that does not exist yet.
 const CLOCK: Span = Span::from_secs(10);
@@ -74,6 +74,8 @@ pub enum Effects {
 
 /// Runs the daemon until it is told to stop, and returns the exit status.
 pub fn run(config: &Path, effects: Effects) -> u8 {
+    // Each promote reads whole hooks.
+    sys::keep_large_blocks_apart();
     no_core_dump::begin();
     survive_signals();
     if effects == Effects::Real && remembered::has_left_other(config) {

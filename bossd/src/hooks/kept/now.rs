@@ -7,6 +7,9 @@ use std::path::{Path, PathBuf};
 
 use super::{Identity, Kept};
 
+/// So many bytes are compared at a time.
+pub(super) const PIECE: usize = 32 * 1024;
+
 /// The present state of the file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Now {
@@ -77,18 +80,32 @@ fn is_kept(path: &Path, meta: &fs::Metadata, kept: &Kept) -> io::Result<bool> {
         return Ok(false);
     }
     let Some(copy) = &kept.copy else { return Ok(Identity::of(meta) == kept.identity) };
-    let now = text(path, meta.size())?;
-    Ok(text(copy, meta.size()).is_ok_and(|before| before == now))
+    has_same_content(path, copy, meta.size())
 }
 
 fn may_start(meta: &fs::Metadata, kept: &Kept) -> bool {
     kept.is_argument || meta.mode() & 0o111 != 0
 }
 
-fn text(path: &Path, size: u64) -> io::Result<Vec<u8>> {
-    let mut text = Vec::new();
-    fs::File::open(path)?.take(size + 1).read_to_end(&mut text)?;
-    Ok(text)
+/// Compares piece by piece, because the boss does this every second, and a hook can have megabytes. It
+/// reads the whole hook, so that a difference hides no error of its disk.
+fn has_same_content(hook: &Path, copy: &Path, size: u64) -> io::Result<bool> {
+    let open = |path| fs::File::open(path).map(|file| file.take(size + 1));
+    // The copy is dropped at the first difference.
+    let (mut hook, mut copy) = (open(hook)?, open(copy).ok());
+    let [mut now, mut before] = [PIECE; 2].map(Vec::with_capacity);
+    loop {
+        read_piece(&mut hook, &mut now)?;
+        copy.take_if(|copy| read_piece(copy, &mut before).is_err() || before != now);
+        if now.len() < PIECE {
+            return Ok(copy.is_some());
+        }
+    }
+}
+
+fn read_piece(file: &mut impl Read, piece: &mut Vec<u8>) -> io::Result<usize> {
+    piece.clear();
+    file.take(PIECE as u64).read_to_end(piece)
 }
 
 /// Searches the directory for the same file under another name.

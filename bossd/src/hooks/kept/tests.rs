@@ -2,7 +2,7 @@
 
 use std::os::unix::fs::PermissionsExt;
 
-use super::now::Now;
+use super::now::{Now, PIECE};
 use super::*;
 
 struct Bench {
@@ -65,6 +65,28 @@ fn a_copy_outlives_its_hook_and_only_we_can_read_it() {
     assert!(!copy.exists() && !bench.run().join(HOME).exists());
     assert_eq!(of_record(&bench.run(), &paths)[0], Hook::new("10-a", &paths[0]));
     assert_eq!(changed(&bench.run()), None);
+}
+
+#[test]
+fn a_change_is_found_in_each_piece_of_a_large_hook_and_so_is_a_damaged_copy() {
+    let bench = Bench::new();
+    for size in [2 * PIECE, 2 * PIECE + 1] {
+        let text = "a".repeat(size);
+        let hook = bench.keep(&[bench.hook("10-a", &text)]).remove(0);
+        for at in [0, PIECE - 1, PIECE, size - 1] {
+            bench.hook("10-a", &[&text[..at], "b", &text[at + 1..]].concat());
+            assert_eq!(now(&hook), Now::Different, "{at} of {size}");
+        }
+        bench.hook("10-a", &text);
+        assert_eq!(now(&hook), Now::Same);
+        let copy = hook.kept.as_ref().and_then(|kept| kept.copy.clone()).expect("a copy");
+        for other in [size - 1, size + 1] {
+            fs::write(&copy, "a".repeat(other)).expect("ours");
+            assert_eq!(now(&hook), Now::Different, "{other} for {size}");
+        }
+        fs::remove_file(copy).expect("ours");
+        assert_eq!(now(&hook), Now::Different);
+    }
 }
 
 #[test]
