@@ -294,7 +294,7 @@ fn a_boss_with_a_full_disk_puts_off_changes_while_nobody_could_replace_it() {
         (status.member("gamma")?.last_seen_ms? > wait_ms).then_some(())
     });
     let reasons = bed.status_of(0).posture.reasons.join("\n");
-    assert!(reasons.contains("beta: no other server could take over, so it writes"), "{reasons}");
+    assert!(reasons.contains("beta: no other server could take over, so it avoids"), "{reasons}");
     disk.empty(&bed, 1);
     bed.logged(1, "gamma loses red");
     bed.agree_on(&boss);
