@@ -193,7 +193,7 @@ impl StoreMember {
         now: Moment,
     ) -> Option<&NodeId> {
         let seat = self.seat.as_mut().filter(|_| self.thread.is_some())?;
-        if seat.issuer == Some(issuer) || seat.is_unborn || seat.fitness.unfit().is_some() {
+        if !seat.awaits_signature(issuer) {
             return None;
         }
         if let Some(proxy) = &mut seat.proxy {

@@ -26,7 +26,7 @@ pub(super) struct Seat {
     is_missing: bool,
     rival: Rival,
     /// The authority of the signature that was read last.
-    pub(super) issuer: Option<AuthorityId>,
+    issuer: Option<AuthorityId>,
     /// Since when each report has had a trouble, in seconds since 1970.
     failing_since_s: Option<u64>,
     /// The end of the credentials in use.
@@ -103,6 +103,12 @@ impl Seat {
         } else if self.proxy.is_none() {
             self.proxy = Some(Proxy::new(node, &self.store, crate::elector::seed()));
         }
+    }
+
+    /// Returns whether a signature of this authority has yet to be read. A record that was missing or had no
+    /// vote at the last read may have got one since. An unfit store is not read at all.
+    pub(super) fn awaits_signature(&self, issuer: AuthorityId) -> bool {
+        self.issuer != Some(issuer) && self.fitness.unfit().is_none()
     }
 
     /// Logs that a check begins, unless it is a repetition.

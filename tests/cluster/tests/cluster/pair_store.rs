@@ -260,8 +260,9 @@ fn the_old_authority_stays_until_the_record_is_signed_anew() {
     let (store, mut bed, boss) = start();
     let (follower, authority) = (1 - boss.index, bed.dir().join("ca"));
     let_sign(&bed, follower, &authority);
-    assert!(reload(&bed, follower).taken);
+    // Before the reload, which reads the record. The last read may have shown none with a vote.
     store.set(Mood::Away);
+    assert!(reload(&bed, follower).taken);
     ca::replace(&authority, &mut io::sink()).expect("made");
     let log = bed.node(follower).log();
     until("that the replacement can go no further", || {
@@ -274,6 +275,21 @@ fn the_old_authority_stays_until_the_record_is_signed_anew() {
     let next = bed.boss_after(&boss);
     bed.start_node(boss.index).expect("started");
     bed.logged(follower, "the authority is replaced");
+    bed.judge(Some(&next));
+}
+
+#[test]
+fn a_deleted_record_does_not_hold_up_the_replacement_of_the_authority() {
+    let (store, mut bed, boss) = start();
+    let (follower, authority) = (1 - boss.index, bed.dir().join("ca"));
+    let_sign(&bed, follower, &authority);
+    store.delete("web");
+    assert!(reload(&bed, follower).taken);
+    ca::replace(&authority, &mut io::sink()).expect("made");
+    bed.logged(follower, "the authority is replaced");
+    assert_eq!(ready(&mut bed), boss);
+    bed.host_dies(boss.index);
+    let next = bed.boss_after(&boss);
     bed.judge(Some(&next));
 }
 

@@ -7,6 +7,8 @@ use election::{ClusterId, ClusterState, Incarnation, Record, Span, Tag};
 use super::*;
 use crate::elector::store::fitness::{FitnessResult, NoVerdict};
 use crate::elector::view::explain::tests::{restarted_node, snapshot};
+use crate::tls::authority::Authority;
+use crate::tls::authority_id;
 
 fn beta() -> Node {
     restarted_node(ClusterState::clone(&snapshot().state))
@@ -92,6 +94,18 @@ fn a_rival_record_is_remembered_while_the_store_is_away() {
         seat.handle(&mut node, StoreResult::Answer(1, answer, origin));
         assert_eq!(seat.report(clock::now(), None).rival, wanted);
     }
+}
+
+#[test]
+fn an_old_read_without_a_record_does_not_end_the_wait_for_a_signature() {
+    let (mut node, mut seat) = (beta(), seat());
+    let new = authority_id(&Authority::new().certificate()).expect("an authority");
+    for answer in [StoreAnswer::Missing, StoreAnswer::Failed { why: "no answer".to_owned() }] {
+        seat.handle(&mut node, StoreResult::Answer(1, answer, Origin::Unknown));
+        assert!(seat.awaits_signature(new));
+    }
+    seat.handle(&mut node, StoreResult::Checked(Ok(verdict(Some("two writers have won")))));
+    assert!(!seat.awaits_signature(new));
 }
 
 #[test]
