@@ -158,6 +158,11 @@ impl RecordText {
         Ok(text)
     }
 
+    /// Returns the authority on which the signatures of this server depend.
+    pub fn issuer(&self) -> Option<AuthorityId> {
+        self.tls.facts(UnixTime::now()).ok().map(|facts| facts.issuer)
+    }
+
     fn document(&self, record: &Record) -> RecordDoc {
         let Record { cluster, incarnation, count, nonce, term, voted_for, promise, state } = record;
         let promise = promise.as_ref().map(|RecordPromise { to, incarnation, span }| PromiseDoc {

@@ -195,9 +195,10 @@ impl Driver {
         let votes = |name: &str| state.members.has_vote(&NodeId::new(name));
         let is_apart = |member: &str| !votes(me) && !votes(member);
         let why = (is_long && !missing.is_empty()).then(|| match unsigned {
-            Some(unsigned) => {
-                format!("{unsigned}: let both servers reach the store, or remove that member")
-            }
+            Some(unsigned) => format!(
+                "{unsigned}: the boss must be able to write it, and {me} to read it; \
+                 `bossctl status` on each names what is in the way"
+            ),
             None => delay(&missing, |member| self.peers.features(member), is_apart),
         });
         self.background.set_trouble(Part::Replacement, why);

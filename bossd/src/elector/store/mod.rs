@@ -186,13 +186,13 @@ impl StoreMember {
     }
 
     /// Returns the name of the store while its record would lose its vote with every authority but `issuer`.
-    /// It is read every second meanwhile.
+    /// It is read every second meanwhile. Call this only when all servers have a certificate of `issuer`.
     pub(in crate::elector) fn awaits_signature(
         &mut self,
         issuer: AuthorityId,
         now: Moment,
     ) -> Option<&NodeId> {
-        let seat = self.seat.as_mut().filter(|_| self.thread.is_some())?;
+        let seat = self.seat.as_mut()?;
         if !seat.awaits_signature(issuer) {
             return None;
         }

@@ -25,8 +25,10 @@ pub(super) struct Seat {
     /// The last answer showed no record at all, although the cluster knows one.
     is_missing: bool,
     rival: Rival,
-    /// The authority of the signature that was read last.
+    /// The authority of the signature that was read or written last.
     issuer: Option<AuthorityId>,
+    /// The authority whose signature a replacement has last asked for.
+    awaited: Option<AuthorityId>,
     /// Since when each report has had a trouble, in seconds since 1970.
     failing_since_s: Option<u64>,
     /// The end of the credentials in use.
@@ -47,6 +49,7 @@ impl Seat {
             is_missing: false,
             rival: Rival::Unread,
             issuer: None,
+            awaited: None,
             failing_since_s: None,
             expiry: None,
             told: LoggedState::default(),
@@ -105,9 +108,12 @@ impl Seat {
         }
     }
 
-    /// Returns whether a signature of this authority has yet to be read. A record that was missing or had no
-    /// vote at the last read may have got one since. An unfit store is not read at all.
-    pub(super) fn awaits_signature(&self, issuer: AuthorityId) -> bool {
+    /// Returns whether a signature of this authority has yet to be seen. Answers from before the first call
+    /// do not count: a server with an old certificate may have written since. An unfit store is never read.
+    pub(super) fn awaits_signature(&mut self, issuer: AuthorityId) -> bool {
+        if self.awaited.replace(issuer) != Some(issuer) {
+            self.issuer = None;
+        }
         self.issuer != Some(issuer) && self.fitness.unfit().is_none()
     }
 

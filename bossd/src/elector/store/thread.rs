@@ -87,7 +87,7 @@ pub(super) enum StoreResult {
     Tried(TrialResult),
 }
 
-/// What a read has shown of the writer of the object. The election does not need this.
+/// What a request has shown of the writer of the object. The election does not need this.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Origin {
     Unknown,
@@ -259,7 +259,11 @@ async fn ask(
                 Err(why) => return (StoreAnswer::Failed { why }, Origin::Unknown),
             };
             match object.swap(expected.as_ref().map(|tag| &*tag.0), &bytes).await {
-                Ok(Swap::Done(tag)) => StoreAnswer::Swapped { tag: Tag(tag.into()) },
+                Ok(Swap::Done(tag)) => {
+                    // A boss that leads by the record does not read it.
+                    let origin = text.issuer().map_or(Origin::Unknown, Origin::Issued);
+                    return (StoreAnswer::Swapped { tag: Tag(tag.into()) }, origin);
+                }
                 Ok(Swap::Changed) => StoreAnswer::Changed,
                 Err(failure) => failed(failure),
             }

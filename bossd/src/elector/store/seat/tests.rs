@@ -109,6 +109,18 @@ fn an_old_read_without_a_record_does_not_end_the_wait_for_a_signature() {
 }
 
 #[test]
+fn a_signature_counts_only_if_it_was_seen_after_all_servers_had_renewed() {
+    let (mut node, mut seat) = (beta(), seat());
+    let id = || authority_id(&Authority::new().certificate()).expect("an authority");
+    let (old, new) = (id(), id());
+    for (issuer, waits) in [(new, true), (old, true), (new, false)] {
+        let written = StoreAnswer::Swapped { tag: Tag("1".into()) };
+        seat.handle(&mut node, StoreResult::Answer(1, written, Origin::Issued(issuer)));
+        assert_eq!(seat.awaits_signature(new), waits);
+    }
+}
+
+#[test]
 fn a_trouble_keeps_the_time_of_its_beginning_until_it_ends() {
     let mut seat = seat();
     let since = |seat: &mut Seat, trouble: Option<&str>| {

@@ -7,6 +7,7 @@ use election::{ClusterId, Incarnation, Record, Term};
 use super::*;
 use crate::elector::view::explain::tests::snapshot;
 use crate::tls::authority::Authority;
+use crate::tls::authority_id;
 
 #[derive(Default)]
 struct Memory {
@@ -61,8 +62,9 @@ async fn a_record_that_one_server_has_written_is_found_by_the_other() {
     };
     assert_eq!(ask(&store, &beta, StoreOrder::Read, &state).await.0, StoreAnswer::Missing);
     let tag = Tag("1".into());
-    let written = ask(&store, &alpha, swap(None), &state).await.0;
-    assert_eq!(written, StoreAnswer::Swapped { tag: tag.clone() });
+    let origin = Origin::Issued(authority_id(&authority.certificate()).expect("an authority"));
+    let written = ask(&store, &alpha, swap(None), &state).await;
+    assert_eq!(written, (StoreAnswer::Swapped { tag: tag.clone() }, origin));
     assert_eq!(ask(&store, &beta, swap(None), &state).await.0, StoreAnswer::Changed);
     let found = ask(&store, &beta, StoreOrder::Read, &state).await.0;
     assert_eq!(found, StoreAnswer::Found { tag: tag.clone(), record: record.clone() });
