@@ -247,7 +247,9 @@ fn a_record_can_be_in_azure() {
     let (directory, [address]) = (directory(), free());
     let mut command = Command::new(azurite);
     command.args(["--silent", "--skipApiVersionCheck", "--blobHost", "127.0.0.1", "--blobPort"]);
-    command.arg(address.port().to_string()).arg("--location").arg(directory.path());
+    command.arg(address.port().to_string()).current_dir(directory.path());
+    // With its data on a disk, Azurite can stop answering for good after an overload.
+    command.arg("--inMemoryPersistence");
     command.env("AZURITE_ACCOUNTS", format!("boss:{KEY}"));
     let azurite = Running::start(&mut command, directory);
     until("a store that answers", || http::ask(address, "GET", "/").ok());

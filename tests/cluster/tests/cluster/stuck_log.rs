@@ -81,7 +81,10 @@ fn pipes(bed: &Bed) -> Vec<Pipe> {
 
 #[test]
 fn a_boss_that_loses_its_lease_while_its_log_is_stuck_demotes_in_time_and_logs_it_later() {
-    let mut bed = Bed::prepare(&three());
+    // This runs beside the checks of real stores, which must not cost the next boss its lease.
+    let mut plan = three();
+    plan.timing = "profile = \"vm\"".to_owned();
+    let mut bed = Bed::prepare(&plan);
     let mut pipes = pipes(&bed);
     bed.start_all().expect("started");
     let first = bed.boss();
