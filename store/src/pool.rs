@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::task::JoinSet;
-use tokio::time::{Instant, timeout};
+use tokio::time::{Instant, sleep_until, timeout};
 
 use crate::Failure;
 use crate::addresses::Addresses;
@@ -35,6 +35,8 @@ pub(crate) struct Pool {
 struct Kept {
     connection: Connection,
     until: Instant,
+    /// The task that closes the connection then. It ends when this is dropped.
+    _closing: JoinSet<()>,
 }
 
 impl Pool {
@@ -62,7 +64,7 @@ impl Pool {
     /// Returns a connection that was used before, if there is one.
     pub(crate) fn kept(&self) -> Option<Connection> {
         loop {
-            let Kept { mut connection, until } = lock(&self.kept).pop()?;
+            let Kept { mut connection, until, .. } = lock(&self.kept).pop()?;
             if until > Instant::now() && connection.is_idle() {
                 return Some(connection);
             }
@@ -102,14 +104,15 @@ impl Pool {
         if kept.len() == MOST {
             return;
         }
-        kept.push(Kept { connection, until: Instant::now() + KEEP });
-        let pool = Arc::downgrade(&self.kept);
-        tokio::spawn(async move {
-            tokio::time::sleep(KEEP).await;
+        let (pool, until) = (Arc::downgrade(&self.kept), Instant::now() + KEEP);
+        let mut closing = JoinSet::new();
+        closing.spawn(async move {
+            sleep_until(until).await;
             if let Some(kept) = pool.upgrade() {
                 lock(&kept).retain(|it| it.until > Instant::now());
             }
         });
+        kept.push(Kept { connection, until, _closing: closing });
     }
 
     /// Connects to the first address that accepts it. The next address is tried when one has failed or

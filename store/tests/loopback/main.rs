@@ -130,6 +130,22 @@ async fn a_connection_that_the_server_has_closed_is_replaced() {
 }
 
 #[tokio::test]
+async fn requests_leave_no_tasks_behind() {
+    let server = Server::start(None);
+    let client = server.client();
+    for _ in 0..100 {
+        assert_eq!(client.read().await, Ok(None));
+    }
+    let tasks = async || {
+        tokio::task::yield_now().await;
+        tokio::runtime::Handle::current().metrics().num_alive_tasks()
+    };
+    assert_eq!(tasks().await, 1, "it closes the connection that is kept");
+    drop(client);
+    assert_eq!(tasks().await, 0);
+}
+
+#[tokio::test]
 async fn a_store_that_has_answered_without_tls_is_not_said_to_expect_it() {
     for has_answered in [false, true] {
         let server = Server::start(None);
