@@ -247,7 +247,16 @@ impl<S: Store + 'static> Check<S> {
             results.push(writer.await.expect("a writer does not panic"));
         }
         self.racers.push(results.iter().flatten().count());
-        judge(tag, &texts, &results, self.read().await?)
+        let next = judge(tag, &texts, &results, self.read().await?)?;
+        let is_mute = next.is_none() && self.racers.ends_with(&[0; TRIES]);
+        match results.pop() {
+            // Each of the remaining races could take as long as a request may.
+            Some(Err(why)) if is_mute => Err(Unfit::NoAnswer(format!(
+                "none of {WRITERS} writers got a clear answer in {TRIES} races in a row ({why}). Try \
+                 again when it has less to do"
+            ))),
+            _ => Ok(next),
+        }
     }
 
     fn figures(mut self) -> Figures {

@@ -26,6 +26,8 @@ enum Fault {
     Refuses,
     /// Like a program that always exits with 1.
     SaysNo,
+    /// Answers no write from the third race on.
+    Chokes,
 }
 
 struct Memory {
@@ -54,6 +56,9 @@ impl Store for Memory {
     }
 
     async fn swap(&self, expected: Option<&str>, bytes: &[u8]) -> Result<Swap, Failure> {
+        if self.fault == Fault::Chokes && self.writes.get() > 12 {
+            return Err(Failure::Unknown("no answer for 5 s".to_owned()));
+        }
         let fits = self.object.borrow().as_ref().map(|it| it.tag.as_str()) == expected;
         if self.fault == Fault::Races {
             yield_now().await;
@@ -106,6 +111,14 @@ async fn a_store_that_cannot_be_asked_is_not_judged() {
     assert!(!unfit.is_proven() && matches!(unfit, Unfit::Unreachable(_)));
     let unfit = check_with(Fault::SaysNo).await.unwrap();
     assert!(!unfit.is_proven() && unfit.to_string().contains("must not exit with 1"), "{unfit}");
+}
+
+#[tokio::test]
+async fn the_races_end_early_with_the_reason_if_no_writer_gets_an_answer() {
+    let unfit = check_with(Fault::Chokes).await.unwrap();
+    let text = unfit.to_string();
+    assert!(text.contains("in 5 races") && text.contains("no answer for 5 s"), "{text}");
+    assert!(!unfit.is_proven());
 }
 
 #[tokio::test]
