@@ -197,7 +197,7 @@ impl Driver {
         let why = (is_long && !missing.is_empty()).then(|| match unsigned {
             Some(unsigned) => format!(
                 "{unsigned}: the boss must be able to write it, and {me} to read it; \
-                 `bossctl status` on each names what is in the way"
+                 `bossctl status` on each names what is in the way (bossctl(8), AUTHORITY)"
             ),
             None => delay(&missing, |member| self.peers.features(member), is_apart),
         });

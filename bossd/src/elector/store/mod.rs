@@ -6,6 +6,7 @@ mod program;
 mod remote;
 mod report;
 mod seat;
+mod signature;
 mod thread;
 mod trial;
 
@@ -225,7 +226,7 @@ impl StoreMember {
 
     /// Sends the proxy's request to the thread, if it has one.
     pub(in crate::elector) fn ask(&mut self, state: &Arc<ClusterState>) {
-        if let Some(request) = self.proxy().and_then(Proxy::request) {
+        if let Some(request) = self.seat.as_mut().and_then(Seat::request) {
             self.order(StoreWork::Ask { request, state: Arc::clone(state) });
         }
     }

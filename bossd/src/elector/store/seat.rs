@@ -1,11 +1,12 @@
 //! What this server has for one member that is a store. Another address or name gets a new seat.
 
 use ::store::Expiry;
-use election::{Moment, Node, NodeId, Proxy, StoreAnswer, StoreView};
+use election::{Moment, Node, NodeId, Proxy, StoreAnswer, StoreRequest, StoreView};
 use tracing::info;
 
 use super::fitness::Fitness;
 use super::report::LoggedState;
+use super::signature::SignatureWait;
 use super::thread::{Origin, StoreResult};
 use super::trial::WriteTrial;
 use crate::clock;
@@ -25,10 +26,7 @@ pub(super) struct Seat {
     /// The last answer showed no record at all, although the cluster knows one.
     is_missing: bool,
     rival: Rival,
-    /// The authority of the signature that was read or written last.
-    issuer: Option<AuthorityId>,
-    /// The authority whose signature a replacement has last asked for.
-    awaited: Option<AuthorityId>,
+    signature: SignatureWait,
     /// Since when each report has had a trouble, in seconds since 1970.
     failing_since_s: Option<u64>,
     /// The end of the credentials in use.
@@ -48,8 +46,7 @@ impl Seat {
             is_unborn: false,
             is_missing: false,
             rival: Rival::Unread,
-            issuer: None,
-            awaited: None,
+            signature: SignatureWait::default(),
             failing_since_s: None,
             expiry: None,
             told: LoggedState::default(),
@@ -61,12 +58,17 @@ impl Seat {
         (&self.store, &self.address)
     }
 
+    /// Returns the request that the proxy wants to send, if it has one.
+    pub(super) fn request(&mut self) -> Option<StoreRequest> {
+        self.proxy.as_mut()?.request().inspect(|request| self.signature.sent(request.id))
+    }
+
     pub(super) fn handle(&mut self, node: &mut Node, result: StoreResult) {
         let now = clock::now();
         match result {
             StoreResult::Answer(id, answer, origin) => {
                 if let Origin::Issued(issuer) = origin {
-                    self.issuer = Some(issuer);
+                    self.signature.answered(id, issuer);
                 }
                 self.rival = match (&answer, std::mem::take(&mut self.rival)) {
                     (StoreAnswer::Strange { why, .. }, _) if origin == Origin::Rival => {
@@ -108,13 +110,9 @@ impl Seat {
         }
     }
 
-    /// Returns whether a signature of this authority has yet to be seen. Answers from before the first call
-    /// do not count: a server with an old certificate may have written since. An unfit store is never read.
+    /// Returns whether a signature of this authority has yet to be seen. An unfit store is never read.
     pub(super) fn awaits_signature(&mut self, issuer: AuthorityId) -> bool {
-        if self.awaited.replace(issuer) != Some(issuer) {
-            self.issuer = None;
-        }
-        self.issuer != Some(issuer) && self.fitness.unfit().is_none()
+        !self.signature.is_over(issuer) && self.fitness.unfit().is_none()
     }
 
     /// Logs that a check begins, unless it is a repetition.

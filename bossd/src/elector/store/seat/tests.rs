@@ -109,15 +109,23 @@ fn an_old_read_without_a_record_does_not_end_the_wait_for_a_signature() {
 }
 
 #[test]
-fn a_signature_counts_only_if_it_was_seen_after_all_servers_had_renewed() {
+fn a_signature_counts_only_if_it_was_asked_for_after_all_servers_had_renewed() {
     let (mut node, mut seat) = (beta(), seat());
     let id = || authority_id(&Authority::new().certificate()).expect("an authority");
     let (old, new) = (id(), id());
-    for (issuer, waits) in [(new, true), (old, true), (new, false)] {
+    let mut waits_after = |seat: &mut Seat, request, issuer| {
         let written = StoreAnswer::Swapped { tag: Tag("1".into()) };
-        seat.handle(&mut node, StoreResult::Answer(1, written, Origin::Issued(issuer)));
-        assert_eq!(seat.awaits_signature(new), waits);
-    }
+        seat.handle(&mut node, StoreResult::Answer(request, written, Origin::Issued(issuer)));
+        seat.awaits_signature(new)
+    };
+    seat.signature.sent(1);
+    assert!(waits_after(&mut seat, 1, new), "the wait begins only now");
+    assert!(waits_after(&mut seat, 1, new), "this request was sent before");
+    seat.signature.sent(2);
+    assert!(waits_after(&mut seat, 2, old));
+    seat.signature.sent(3);
+    assert!(waits_after(&mut seat, 1, new), "this answer is late");
+    assert!(!waits_after(&mut seat, 3, new));
 }
 
 #[test]
