@@ -1,5 +1,6 @@
 //! The command-line options of bossd. Wrong options end the process with status 64 (sysexits.h).
 
+use std::ffi::OsString;
 use std::path::PathBuf;
 use std::process;
 
@@ -70,6 +71,8 @@ pub struct StoreChecking {
     pub ca: Option<PathBuf>,
 }
 
+/// The configuration that bossd reads without a path.
+pub(crate) const DEFAULT_FILE: &str = "/etc/boss/cluster.toml";
 /// The exit status for wrong options.
 pub const USAGE_STATUS: u8 = sysexits::USAGE;
 
@@ -93,21 +96,40 @@ pub fn parse_args() -> Args {
 pub fn parse_args_from<I, T>(arguments: I) -> Result<Args, clap::Error>
 where
     I: IntoIterator<Item = T>,
-    T: Into<std::ffi::OsString> + Clone,
+    T: Into<OsString>,
 {
+    let arguments: Vec<OsString> = arguments.into_iter().map(Into::into).collect();
+    of_own_process(&arguments).map_or_else(|| parse_options(arguments), Ok)
+}
+
+/// Recognises the lasting processes that bossd starts itself. With clap, each of them would keep up to
+/// 100 kB of stack and heap that it needs only once.
+fn of_own_process(arguments: &[OsString]) -> Option<Args> {
+    let plain = |mode| Args { mode, config: DEFAULT_FILE.into(), effects: Effects::Real };
+    let stand_in = |effects| {
+        let mode = ProgramMode::StandIn { records: PathBuf::from(&arguments[2]) };
+        Args { mode, config: PathBuf::from(&arguments[4]), effects }
+    };
+    let words: Vec<_> = arguments.iter().map(|word| word.to_str().unwrap_or_default()).collect();
+    match words[..] {
+        [_, "--elector"] => Some(plain(ProgramMode::Elector)),
+        [_, "--worker"] => Some(plain(ProgramMode::Worker)),
+        [_, "--stand-in", _, "--config", _] => Some(stand_in(Effects::Real)),
+        [_, "--stand-in", _, "--config", _, "--shadow"] => Some(stand_in(Effects::None)),
+        _ => None,
+    }
+}
+
+#[inline(never)]
+fn parse_options(arguments: Vec<OsString>) -> Result<Args, clap::Error> {
     let options = Options::try_parse_from(arguments)?;
     let mode = match &options {
-        Options { elector: true, .. } => ProgramMode::Elector,
-        Options { worker: true, .. } => ProgramMode::Worker,
         Options { boss_target: Some(words), .. } if words.len() == 2 => {
             ProgramMode::BossTarget { target: words[0].clone(), event: words[1].clone() }
         }
         Options { run_as: Some(words), .. } => ProgramMode::RunAs(words.clone()),
         Options { look_up: Some(question), .. } => ProgramMode::LookUp(question.clone()),
         Options { clean_up: true, by_hand: true, .. } => ProgramMode::ByHand,
-        Options { stand_in: Some(records), .. } => {
-            ProgramMode::StandIn { records: records.clone() }
-        }
         Options { clean_up: true, .. } => ProgramMode::CleanUp,
         Options { check: Some(_), node_file, elsewhere, .. } => {
             ProgramMode::Check(Checking { node_file: node_file.clone(), elsewhere: *elsewhere })
@@ -138,7 +160,7 @@ pub fn status_of(error: &clap::Error) -> u8 {
 #[expect(clippy::struct_excessive_bools, reason = "each is an option")]
 struct Options {
     /// Cluster configuration; node.toml in the same directory is read as well
-    #[arg(long, value_name = "FILE", default_value = "/etc/boss/cluster.toml")]
+    #[arg(long, value_name = "FILE", default_value = DEFAULT_FILE)]
     config: PathBuf,
     /// Run NAME, one of several clusters on this server, configured in /etc/boss@NAME
     #[arg(long, value_name = "NAME", conflicts_with = "config",
@@ -177,17 +199,8 @@ struct Options {
     by_hand: bool,
     /// Take part in elections and report status, but run no hook: for a trial next to your current
     /// solution
-    #[arg(long, conflicts_with_all = ["check", "check_store", "elector"])]
+    #[arg(long, conflicts_with_all = ["check", "check_store"])]
     shadow: bool,
-    /// Run as the elector of the bossd that started this process
-    #[arg(long, hide = true, group = "mode")]
-    elector: bool,
-    /// Run the checks and tasks of the bossd that started this process
-    #[arg(long, hide = true, group = "mode")]
-    worker: bool,
-    /// Wait until the bossd that started this process ends, and demote what it left running
-    #[arg(long, hide = true, group = "mode", value_name = "DIRECTORY")]
-    stand_in: Option<PathBuf>,
     /// Run as the hook that lets units follow the boss
     #[arg(long, hide = true, group = "mode", num_args = 2, value_names = ["TARGET", "EVENT"])]
     boss_target: Option<Vec<String>>,
@@ -270,6 +283,9 @@ mod tests {
         assert_eq!(effects(&[]), Some(Effects::Real));
         assert_eq!(effects(&["--shadow"]), Some(Effects::None));
         assert_eq!(effects(&["--shadow", "--clean-up"]), Some(Effects::None));
+        let stand_in = ["--stand-in", "/run/boss", "--config", "b", "--shadow"];
+        assert_eq!(effects(&stand_in), Some(Effects::None));
+        assert_eq!(effects(&stand_in[..4]), Some(Effects::Real));
     }
 
     #[test]

@@ -86,7 +86,7 @@ pub fn run(path: &Path, how: &Checking) -> u8 {
         if let Ok(Some(warning)) = &store {
             let _ = writeln!(text, "\nwarning\n  {warning}");
         }
-        wrong.extend(store.and_then(|_| store_files::check_again(&config)).err());
+        wrong.extend(store.and_then(|_| store_files::PresentStore::default().check(&config)).err());
     }
     if let Some(processes) = processes.filter(|_| config.may_be_boss()) {
         let fence = config.cluster.state.timing.fence;

@@ -36,6 +36,7 @@ pub mod hooks;
 pub mod ipc;
 mod job_thread;
 pub mod journal;
+mod local_task;
 pub mod logging;
 pub mod memory;
 pub mod names;

@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use bossd::args::{ProgramMode, parse_args};
 use bossd::executor::runner::{gate, run_as};
-use bossd::{check, elector, executor, logging, memory, names, store_check};
+use bossd::{check, elector, executor, logging, memory, names, store_check, sys};
 
 fn main() -> ExitCode {
     logging::abort_on_panic();
@@ -14,6 +14,7 @@ fn main() -> ExitCode {
     if let Some(layout) = memory::Layout::of_bossd() {
         memory::set_layout(layout);
     }
+    sys::keep_heap_small();
     let args = parse_args();
     let status = match args.mode {
         ProgramMode::Run => executor::run(&args.config, args.effects),

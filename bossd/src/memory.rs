@@ -7,7 +7,8 @@
 //! lock all code ([`WholeProgram`]).
 //!
 //! The compiler merges a function into its only caller. So large functions that a heartbeat does not
-//! need are marked `#[inline(never)]`, which lets the linker place them apart.
+//! need are marked `#[inline(never)]`, which lets the linker place them apart. The main function of each
+//! process is marked too, so that it does not have the variables of the others on its stack.
 //!
 //! A build without that layout, such as one for debugging, locks every page that was used.
 
@@ -27,7 +28,7 @@ use tracing::info;
 
 use crate::clock::{self, AlarmTimer};
 use crate::sys;
-pub use heap::shrink_heap_soon;
+pub use heap::shrink_heap;
 pub use layout::Layout;
 pub(crate) use whole_program::{NotInMemory, WholeProgram};
 
@@ -47,6 +48,8 @@ pub fn set_layout(layout: Layout) {
 
 /// Locks the memory of this process and logs whether that worked. `process` is its name in the log.
 pub fn stay_in_memory(process: &str) {
+    // What the start has freed cannot be given back under the lock.
+    sys::trim_heap();
     match lock_what_is_used() {
         Ok(()) => info!("the memory of the {process} is locked"),
         Err(why) => info!("the memory of the {process} is not locked: {why}"),
@@ -69,13 +72,12 @@ fn lock_what_is_used() -> Result<(), String> {
 }
 
 /// Gives back the parts of the program that are seldom used, again and again. They stay in the
-/// kernel's cache until it needs the room. This waits for no disk, unless the [`heap`] is to shrink too.
+/// kernel's cache until it needs the room. This waits for no disk.
 pub async fn keep_giving_back() -> Infallible {
     if let Ok(alarm) = AlarmTimer::new() {
         while alarm.set(clock::now().plus(BETWEEN_GIVING_BACK)).is_ok()
             && alarm.fired().await.is_ok()
         {
-            heap::shrink_if_due();
             if let Some(layout) = LAYOUT.get().filter(|_| !NEEDS_ALL.load(Ordering::Relaxed)) {
                 layout.give_back_seldom();
             }

@@ -168,14 +168,20 @@ pub fn trim_heap() {
     }
 }
 
-/// Keeps large blocks out of the heap, where they would stay locked after their use. By default, the GNU
-/// C library does so only until it has freed one. Call this before the first thread starts.
+/// A block of this size is kept out of the heap. The C library needs a little over 32 KiB to read a
+/// directory, which happens every second.
+pub const LARGE_BLOCK: u16 = 48 * 1024;
+
+/// Keeps large blocks out of the heap, where they would stay locked after their use, and lets the heap keep
+/// little free room at its end. Call this before the first thread starts.
 #[cfg_attr(target_env = "gnu", expect(unsafe_code, reason = "no safe wrapper of it is in nix"))]
-pub fn keep_large_blocks_apart() {
+pub fn keep_heap_small() {
     #[cfg(target_env = "gnu")]
-    // SAFETY: this only fixes a setting at the value that it has at the start.
+    // SAFETY: these only change limits of the library, see mallopt(3).
     unsafe {
-        libc::mallopt(libc::M_MMAP_THRESHOLD, 128 * 1024);
+        libc::mallopt(libc::M_MMAP_THRESHOLD, LARGE_BLOCK.into());
+        libc::mallopt(libc::M_TRIM_THRESHOLD, LARGE_BLOCK.into());
+        libc::mallopt(libc::M_TOP_PAD, 4096);
     }
 }
 

@@ -16,7 +16,7 @@ use crate::place::Place;
 use crate::pool::{KEEP, Pool, lock};
 use crate::protocol::Protocol;
 use crate::tls::Tls;
-use crate::{Failure, MOST_BYTES, Object, Store, Swap};
+use crate::{Authorities, Failure, MOST_BYTES, Object, Store, Swap};
 
 /// After this time without an answer, the same request is sent on a second connection. Its
 /// condition makes that harmless, except for a write that creates the object.
@@ -42,16 +42,16 @@ struct Outcome<T> {
 }
 
 impl Client {
-    /// `ca_pem` has the certificates of the authorities that are trusted, and is needed for https
-    /// only. If the place has a name, [`Client::set_addresses`] must follow.
+    /// If the place has a name, [`Client::set_addresses`] must follow.
     pub fn new(
         place: Place,
         credentials: Option<Credentials>,
-        ca_pem: &[u8],
+        authorities: &Authorities,
     ) -> Result<Self, String> {
+        authorities.check(&place)?;
         let Credentials { secret, certificate } = credentials.unwrap_or_default();
         // A store without TLS needs no certificate, but the next one may.
-        let tls = place.has_tls().then(|| Tls::new(place.name(), ca_pem, certificate));
+        let tls = place.has_tls().then(|| Tls::new(place.name(), authorities, certificate));
         let pool = Pool::new(&place, tls.transpose()?);
         let protocol = Protocol::new(place, secret)?;
         Ok(Self { protocol, pool, token: Mutex::new(None) })

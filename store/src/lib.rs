@@ -12,6 +12,7 @@
 #![forbid(unsafe_code)]
 
 mod addresses;
+mod authorities;
 mod azure;
 pub mod check;
 mod client;
@@ -30,11 +31,11 @@ mod tls;
 
 use std::future::Future;
 
+pub use authorities::Authorities;
 pub use client::Client;
 pub use credentials::Credentials;
 pub use expiry::Expiry;
 pub use place::{Kind, Place};
-pub use tls::check_authorities;
 
 /// The longest object that is read or written: a cluster state of 64 KiB, its signature, and the text
 /// around them.

@@ -1,18 +1,18 @@
-//! The encryption of the connections to a store: the authorities that are trusted, the certificate of
-//! this client if it has one, and the remedies if the two sides do not agree.
+//! The encryption of the connections to a store: the certificate of this client if it has one, and the
+//! remedies if the two sides do not agree.
 
 use std::io;
 use std::sync::Arc;
 
 use rustls::crypto::ring::default_provider;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
-use rustls::{AlertDescription, CertificateError, ClientConfig, RootCertStore};
+use rustls::{AlertDescription, CertificateError, ClientConfig};
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use tokio_rustls::TlsConnector;
 use x509_parser::parse_x509_certificate;
 
-use crate::Expiry;
+use crate::{Authorities, Expiry};
 
 /// How to encrypt, and the name that the certificate must have.
 #[derive(Clone)]
@@ -67,13 +67,13 @@ impl ClientCertificate {
 impl Tls {
     pub(crate) fn new(
         name: &str,
-        ca_pem: &[u8],
+        authorities: &Authorities,
         own: Option<ClientCertificate>,
     ) -> Result<Self, String> {
         let config = ClientConfig::builder_with_provider(Arc::new(default_provider()))
             .with_protocol_versions(&[&rustls::version::TLS13, &rustls::version::TLS12])
             .map_err(|error| error.to_string())?
-            .with_root_certificates(authorities(ca_pem)?);
+            .with_root_certificates(authorities.roots());
         let has_certificate = own.is_some();
         let mut config = match own {
             Some(own) => {
@@ -148,24 +148,4 @@ fn distrust(host: &str, why: &CertificateError, error: &io::Error) -> String {
              right. {RELOAD}"
         ),
     }
-}
-
-fn authorities(ca_pem: &[u8]) -> Result<RootCertStore, String> {
-    let mut roots = RootCertStore::empty();
-    // Some editors begin a file with a byte-order mark.
-    let ca_pem = ca_pem.strip_prefix(b"\xef\xbb\xbf").unwrap_or(ca_pem);
-    // Bundles of the system have certificates that this library does not know. They are left out.
-    roots.add_parsable_certificates(CertificateDer::pem_slice_iter(ca_pem).flatten());
-    if roots.is_empty() {
-        return Err("there is no certificate of an authority for https://: \
-                    the file in [store] ca needs one in PEM format. Without that key, install \
-                    ca-certificates"
-            .to_owned());
-    }
-    Ok(roots)
-}
-
-/// Returns an error if a store at `place` needs an authority, and `ca_pem` has none.
-pub fn check_authorities(place: &crate::Place, ca_pem: &[u8]) -> Result<(), String> {
-    if place.has_tls() { authorities(ca_pem).map(drop) } else { Ok(()) }
 }

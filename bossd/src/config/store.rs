@@ -102,6 +102,11 @@ pub(super) fn check_store(
     })
 }
 
+/// Returns whether the usual file for the credentials is in the directory of the configuration.
+pub fn has_store_key(directory: &Path) -> bool {
+    directory.join(CREDENTIALS).symlink_metadata().is_ok()
+}
+
 /// Checks what the member that is a store is among the others. `tables` are their sections, in the
 /// same order.
 pub(super) fn check_member(

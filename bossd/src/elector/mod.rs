@@ -47,6 +47,7 @@ use self::view::saved_history::SavedHistory;
 use crate::config::{Attach, Config};
 use crate::ipc::marker::{MarkerFile, OpenMarker};
 use crate::ipc::{self, Part, StartUp, ToElector, ToExecutor};
+use crate::local_task::spawn_local;
 use crate::state::directory::{Expect, Owner, StateDir, Storage};
 use crate::{clock, journal, logging, memory, parent, sys, systemd};
 use acting::Acting;
@@ -71,13 +72,11 @@ const FIRST_FREE_PORT: u16 = 1024;
 
 /// Runs an elector and returns its exit status. Standard input is the channel to the executor, and
 /// standard output is the control socket.
+#[inline(never)]
 pub fn run() -> u8 {
     let runtime = Builder::new_current_thread().enable_all().build_local(LocalOptions::default());
     let result = runtime.map_err(system("starting the runtime")).and_then(|runtime| {
-        // A task, because tokio polls the future of `block_on` only after it has asked the system for
-        // events once more. That would be a further system call for each heartbeat.
-        let task = runtime.spawn_local(start_and_run());
-        let result = runtime.block_on(task).expect("a panic aborts the process");
+        let result = runtime.block_on(Box::pin(start_and_run()));
         // This leaves behind a thread that waits for a name service or a disk.
         runtime.shutdown_background();
         result
@@ -155,7 +154,12 @@ async fn start_and_run() -> Result<u8, ElectorStartError> {
     let control = UnixListener::from(control);
     let services = Services { look_ups, tokens, tasks, programs };
     match start_up(&start, to_executor.clone(), services, control).await {
-        Ok(driver) => Ok(Box::pin(driver.run(from_executor, life)).await),
+        // A task, because tokio polls the future of `block_on` only after it has asked the system for
+        // events once more. That would be a further system call for each heartbeat.
+        Ok(driver) => {
+            let ended = spawn_local(driver.run(from_executor, life)).await;
+            Ok(ended.expect("a panic aborts the process"))
+        }
         Err(error) => {
             let told = to_executor.send(ToExecutor::CannotStart(error.to_string()));
             // If the executor has ended, its log is gone too. This process then writes the error to

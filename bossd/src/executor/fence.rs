@@ -30,6 +30,7 @@ use crate::config::{Config, FenceConfig};
 use crate::hooks::plan::PATH;
 use crate::hooks::trust;
 use crate::ipc::FenceOrder;
+use crate::local_task::spawn_local;
 use crate::own_program::own_path;
 
 /// The result of a run. `Ok` means that the peer is certainly off.
@@ -68,7 +69,7 @@ impl FenceCommands {
         }
         let (cluster, node) = (config.cluster.name.clone(), config.node.name.to_string());
         let (targets, spared) = (self.targets.clone(), self.spared.clone());
-        tokio::task::spawn_local(async move {
+        spawn_local(async move {
             let outcome = carry_out(units, &fence, &order, &cluster, &node, &spared).await;
             targets.borrow_mut().remove(&target);
             reply(Fenced { run, outcome });

@@ -17,6 +17,7 @@ mod escalate;
 mod fence;
 pub mod followers;
 mod health;
+mod last_result;
 mod leftovers;
 mod lock;
 mod look_ups;
@@ -58,7 +59,8 @@ use self::daemon::Signal;
 use self::environment::Environment;
 use self::error::{ExecutorError, system};
 use self::record::remembered;
-use crate::{clock, journal, logging, memory, sys, sysexits, systemd};
+use crate::local_task::spawn_local;
+use crate::{clock, journal, logging, memory, sysexits, systemd};
 
 /// How long a start waits for the right time: as long as for an address that does not exist yet.
 const CLOCK: Span = Span::from_secs(10);
@@ -73,9 +75,8 @@ pub enum Effects {
 }
 
 /// Runs the daemon until it is told to stop, and returns the exit status.
+#[inline(never)]
 pub fn run(config: &Path, effects: Effects) -> u8 {
-    // Each promote reads whole hooks.
-    sys::keep_large_blocks_apart();
     no_core_dump::begin();
     survive_signals();
     if effects == Effects::Real && remembered::has_left_other(config) {
@@ -92,7 +93,7 @@ pub fn run(config: &Path, effects: Effects) -> u8 {
             if environment.config.node.realtime {
                 memory::stay_in_memory("executor");
             }
-            tokio::task::spawn_local(memory::keep_giving_back());
+            spawn_local(memory::keep_giving_back());
             let daemon = recovery::daemon(environment).await?;
             Ok(daemon.run(signals).await)
         })
@@ -205,7 +206,7 @@ fn signals() -> io::Result<mpsc::UnboundedReceiver<Signal>> {
     for (kind, meaning) in kinds {
         let mut stream = signal(kind)?;
         let sender = sender.clone();
-        tokio::task::spawn_local(async move {
+        spawn_local(async move {
             while stream.recv().await.is_some() && sender.send(meaning).is_ok() {}
         });
     }

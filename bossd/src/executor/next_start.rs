@@ -1,18 +1,23 @@
 //! Checks every few seconds whether bossd could start again with the configuration on the disk, so
 //! that the operator learns of a wrong edit before a restart fails.
 
+mod parsed;
+
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
 
 use election::{Moment, Span};
 use rustls_pki_types::UnixTime;
 use tracing::{error, info};
 
+use self::parsed::ParsedConfig;
 use super::periodic_check::PeriodicCheck;
 use super::runner::choice::{self, Circumstances};
-use super::{store_files, tls_files};
+use super::store_files::PresentStore;
+use super::tls_files;
+use crate::args::DEFAULT_FILE;
 use crate::config::{self, Config, ConfigError, Place};
 use crate::hooks::report::report;
-use crate::state::own_address::with_own_address;
 use crate::tls::TlsError;
 use crate::{journal, sys};
 
@@ -21,8 +26,6 @@ const EVERY: Span = Span::from_secs(5);
 /// An editor may not have written the whole file yet, so an error counts if it is still there after
 /// this time.
 const AGAIN: Span = Span::from_millis(500);
-/// The configuration that `bossd --check` reads without a path.
-const DEFAULT_FILE: &str = "/etc/boss/cluster.toml";
 
 /// Why bossd could not start again; `None` once it could.
 pub(super) struct NextStartProblem(pub(super) Option<String>);
@@ -33,11 +36,25 @@ pub(super) struct NextStart {
     /// The result of the last check.
     found: Option<String>,
     known: Option<String>,
+    /// Only the thread of the check locks this.
+    parsed: Arc<Mutex<ParsedFiles>>,
+}
+
+/// What the last check has parsed.
+#[derive(Default)]
+struct ParsedFiles {
+    config: ParsedConfig,
+    store: PresentStore,
 }
 
 impl Default for NextStart {
     fn default() -> Self {
-        Self { check: PeriodicCheck::new("configuration", EVERY), found: None, known: None }
+        Self {
+            check: PeriodicCheck::new("configuration", EVERY),
+            found: None,
+            known: None,
+            parsed: Arc::default(),
+        }
     }
 }
 
@@ -50,8 +67,8 @@ impl NextStart {
         in_use: &Config,
     ) -> Option<NextStartProblem> {
         if self.check.is_due(now) {
-            let (file, in_use) = (file.to_owned(), in_use.clone());
-            self.check.start(now, move || Some(trouble(&file, &in_use)));
+            let (file, in_use, parsed) = (file.to_owned(), in_use.clone(), self.parsed.clone());
+            self.check.start(now, move || Some(trouble(&file, &in_use, &mut *parsed.lock().ok()?)));
         }
         let found = self.check.seen()?;
         self.judge(now, found)
@@ -88,11 +105,11 @@ impl NextStart {
 }
 
 /// Returns the first problem of the files, with its place and the command that shows all.
-fn trouble(file: &Path, in_use: &Config) -> Option<String> {
-    let problem = match check(file, in_use) {
+fn trouble(file: &Path, in_use: &Config, parsed: &mut ParsedFiles) -> Option<String> {
+    let problem = match check(file, in_use, &mut parsed.config) {
         Err(why) => format!("a restart of bossd would fail: {why}"),
         Ok(found) => {
-            let why = store_files::check_again(&found).err()?;
+            let why = parsed.store.check(found).err()?;
             format!("with its present files, this server cannot use the store: {why}")
         }
     };
@@ -104,14 +121,13 @@ fn trouble(file: &Path, in_use: &Config) -> Option<String> {
 }
 
 /// Checks the files like a start, and returns what they say.
-fn check(file: &Path, in_use: &Config) -> Result<Config, String> {
-    let host_name = config::host_name().unwrap_or_default();
-    let may_reboot = in_use.node.shadow || sys::may_reboot();
-    let sources = config::read(file).map_err(|error| first_of(&error))?;
-    let sources = with_own_address(sources, &host_name);
-    let found = config::parse_to_act(&sources, &host_name, may_reboot);
-    let found = found.map_err(|error| first_of(&error))?;
-    check_values(&found, in_use).map_err(|Wrong { section, key, why }| {
+fn check<'p>(
+    file: &Path,
+    in_use: &Config,
+    parsed: &'p mut ParsedConfig,
+) -> Result<&'p Config, String> {
+    let (sources, found) = parsed.read(file, in_use.node.shadow || sys::may_reboot())?;
+    check_values(found, in_use).map_err(|Wrong { section, key, why }| {
         let place = config::place_of(&sources, section, key);
         place.map_or_else(|| why.clone(), |(file, place)| at(&file, Some(&place), &why))
     })?;
@@ -195,6 +211,7 @@ fn absolute(file: &Path) -> PathBuf {
 
 #[cfg(test)]
 mod tests {
+    use std::cell::RefCell;
     use std::fs;
     use std::os::unix::fs::PermissionsExt;
 
@@ -203,11 +220,11 @@ mod tests {
     const CLUSTER: &str = "[cluster]\nname = \"web\"\n\
                            [[member]]\nname = \"alpha\"\naddress = \"127.0.0.1:26771\"\n";
 
-    struct Files(tempfile::TempDir);
+    struct Files(tempfile::TempDir, RefCell<ParsedFiles>);
 
     impl Files {
         fn new() -> Self {
-            let files = Self(tempfile::tempdir().expect("a directory"));
+            let files = Self(tempfile::tempdir().expect("a directory"), RefCell::default());
             fs::create_dir(files.0.path().join("hooks.d")).expect("ours");
             fs::write(files.cluster(), CLUSTER).expect("ours");
             files
@@ -223,7 +240,7 @@ mod tests {
         }
 
         fn trouble(&self, in_use: &Config) -> Option<String> {
-            trouble(&self.cluster(), in_use)
+            trouble(&self.cluster(), in_use, &mut self.1.borrow_mut())
         }
     }
 
@@ -286,6 +303,32 @@ mod tests {
             assert_eq!(with_mode(bad), Some(told));
             fs::remove_file(&copy).and_then(|()| fs::remove_file(file)).expect("ours");
         }
+    }
+
+    #[test]
+    fn each_change_of_the_files_of_a_store_is_noticed_although_the_configuration_stays() {
+        let files = Files::new();
+        files.set_node("[tls]\ncertificate = \"node.crt\"\n[store]\nca = \"ca.pem\"\n");
+        let more = "[[member]]\nname = \"beta\"\naddress = \"127.0.0.1:26772\"\n\
+                    [[member]]\nname = \"tie\"\nkind = \"witness\"\n\
+                    address = \"etcd:https://127.0.0.1:9/web\"\n";
+        fs::write(files.cluster(), [CLUSTER, more].concat()).expect("ours");
+        let sources = config::read(&files.cluster()).expect("readable");
+        let in_use = config::parse(&sources, "alpha").expect("valid");
+        let after = |name: &str, text: &[u8]| {
+            let path = files.0.path().join(name);
+            fs::write(&path, text).expect("ours");
+            fs::set_permissions(&path, fs::Permissions::from_mode(0o600)).expect("ours");
+            files.trouble(&in_use).unwrap_or_default()
+        };
+        let pem = crate::tls::authority::Authority::new().issue("web", "alpha").ca.pem;
+        assert_eq!(after("ca.pem", &pem), "");
+        assert!(after("ca.pem", b"nothing").contains("ca.pem: there is no certificate"));
+        assert_eq!(after("ca.pem", &pem), "");
+        assert!(after("store.key", b"usr = a").contains("store.key: line 1"));
+        assert_eq!(after("store.key", b"user = a\npassword = b"), "");
+        fs::remove_file(files.0.path().join("store.key")).expect("ours");
+        assert_eq!(files.trouble(&in_use), None, "etcd may need no credentials");
     }
 
     #[test]

@@ -151,7 +151,7 @@ fn store_changes(
             &section.credentials,
             old.is_some_and(|old| old.credentials == new.credentials),
         ),
-        ("store.ca", &section.ca, old.is_some_and(|old| old.ca_pem == new.ca_pem)),
+        ("store.ca", &section.ca, old.is_some_and(|old| old.authorities == new.authorities)),
     ];
     let change = |(key, file, is_same): (&str, &Option<PathBuf>, bool)| {
         let file = file.as_ref().filter(|_| !is_same)?.display();

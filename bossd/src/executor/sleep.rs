@@ -12,6 +12,7 @@ use tokio::sync::mpsc;
 use tracing::{debug, info};
 
 use crate::clock;
+use crate::local_task::spawn_local;
 use crate::systemd::bus::{Bus, BusError, within};
 use crate::systemd::sleep::{SleepWatch, delay};
 
@@ -55,7 +56,7 @@ impl Sleep {
     pub(super) fn watched() -> Self {
         let (sender, signals) = mpsc::unbounded_channel();
         let lock = Lock::default();
-        tokio::task::spawn_local(look_for_logind(sender, lock.clone()));
+        spawn_local(look_for_logind(sender, lock.clone()));
         Self { signals, lock, waits: None, asleep: false }
     }
 

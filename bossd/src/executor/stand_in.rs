@@ -148,6 +148,7 @@ impl Launcher {
 
 /// The stand-in process: waits for the end of the executor, then demotes if the marker in `records`
 /// says "acting", and gives up the role of this node, if it had one. Returns the exit status.
+#[inline(never)]
 pub fn run(records: &Path, config: &Path, effects: Effects) -> u8 {
     // If this process is stopped when the executor ends, the kernel may send it SIGHUP.
     super::survive_signals();

@@ -1,20 +1,22 @@
 //! The files for a record in a store: the credentials, which are as secret as the key of this server,
 //! and the authorities that sign the certificates of stores. Only the executor can read them.
 
+mod present;
+
 use std::fs;
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
-use store::{Client, Credentials, Kind, Place};
+use store::{Authorities, Client, Credentials, Kind, Place};
 
+pub use self::present::PresentStore;
 use super::tls_files::read_file;
 use crate::account::Account;
 use crate::clock;
 use crate::config::{self, Attach, Config, StoreConfig};
 use crate::hooks::{access, startable, trust};
 use crate::ipc::store::StoreFiles;
-use crate::state::settings_copy;
 use crate::tls::TlsError;
 
 /// Reads what the elector needs for a store. An observer that is not a member needs nothing: it may have
@@ -33,7 +35,7 @@ pub(super) fn for_reload(
     in_use: Option<&StoreFiles>,
 ) -> Result<StoreFiles, String> {
     let files = for_elector(config)?;
-    check_authorities(config)?;
+    PresentStore::default().check_authorities(config)?;
     let Some(text) = &files.credentials else { return Ok(files) };
     let in_use = in_use.and_then(|in_use| in_use.credentials.as_deref());
     if let Some(found) = of_any_kind(text) {
@@ -98,37 +100,6 @@ pub fn check(config: &Config) -> Result<Option<String>, String> {
     Ok(warning)
 }
 
-/// The part of [`check`] that is cheap enough to repeat every few seconds: the credentials, `[store] ca` and
-/// the program. It is for the store that the cluster has now, which a command may have changed.
-pub fn check_again(config: &Config) -> Result<(), String> {
-    let Some(section) = config.store.as_ref().filter(|_| config.may_be_boss()) else {
-        return Ok(());
-    };
-    let Some(place) = present_place(config) else { return Ok(()) };
-    check_authorities(config)?;
-    let file = section.credentials.as_deref();
-    let files =
-        StoreFiles { credentials: file.map(read_secret).transpose()?, ..StoreFiles::default() };
-    credentials(config, &files, &place)?;
-    place.program().and_then(|argv| argv.first()).map_or(Ok(()), |path| check_program(path))
-}
-
-/// Returns the store that the cluster has now.
-fn present_place(config: &Config) -> Option<Place> {
-    let present = settings_copy::present(config);
-    let (_, store) = present.as_ref().unwrap_or(&config.cluster).state.members.store()?;
-    Place::parse(&store.address.to_string()).ok()
-}
-
-/// Returns an error if the present store needs an authority, and the file in `[store] ca` has none.
-fn check_authorities(config: &Config) -> Result<(), String> {
-    let section = config.store.as_ref().filter(|_| config.may_be_boss());
-    let Some(file) = section.and_then(|section| section.ca.as_deref()) else { return Ok(()) };
-    let Some(place) = present_place(config) else { return Ok(()) };
-    let pem = read_file(file, LONGEST_BUNDLE).map_err(unreadable(file, "ca"))?;
-    store::check_authorities(&place, &pem).map_err(|why| format!("{}: {why}", file.display()))
-}
-
 /// Returns why this user could not run the program of a store. Without one it has the rights of bossd, so
 /// no other user may be able to change it.
 fn check_user(program: &Path, user: Option<&Account>) -> Result<(), String> {
@@ -153,7 +124,7 @@ pub fn check_client(
 ) -> Result<(), String> {
     match place.program().and_then(|argv| argv.first()) {
         Some(path) => check_program(path),
-        None => Client::new(place.clone(), credentials, &files.ca_pem).map(drop),
+        None => Client::new(place.clone(), credentials, &files.authorities).map(drop),
     }
 }
 
@@ -209,7 +180,7 @@ pub fn read_for(
         }
         found.unwrap_or_default()
     };
-    Ok(StoreFiles { credentials, ca_pem: ca_pem.into() })
+    Ok(StoreFiles { credentials, authorities: Authorities::from_pem(&ca_pem) })
 }
 
 fn read_secret(path: &Path) -> Result<String, String> {
@@ -265,7 +236,8 @@ mod tests {
         assert!(missing.contains("store.key") && missing.contains("[store] cred"), "{missing}");
 
         fs::write(&key, "secret = geheim").expect("ours");
-        fs::write(&ca, "authorities").expect("ours");
+        let pem = crate::tls::authority::Authority::new().issue("web", "alpha").ca.pem;
+        fs::write(&ca, &pem).expect("ours");
         let set_mode = |mode| fs::set_permissions(&key, fs::Permissions::from_mode(mode));
         set_mode(0o644).expect("ours");
         let open = read_for(Some(&section), address).expect_err("every user can read it");
@@ -274,7 +246,7 @@ mod tests {
         set_mode(0o600).expect("ours");
         let files = read_for(Some(&section), address).expect("both are there");
         assert_eq!(files.credentials.as_deref(), Some("secret = geheim"));
-        assert_eq!(&*files.ca_pem, b"authorities");
+        assert_eq!(files.authorities, Authorities::from_pem(&pem));
     }
 
     #[test]
@@ -319,8 +291,8 @@ mod tests {
         let with_key_as_ca = config("etcd:https://127.0.0.1:9/web", "[store]\nca = \"store.key\"");
         fs::write(&key, "user = boss\npassword = geheim\n").expect("ours");
         assert!(check(&with_key_as_ca).is_err_and(|why| why.contains("no certificate")));
-        for refused in [for_reload(&with_key_as_ca, None).err(), check_again(&with_key_as_ca).err()]
-        {
+        let again = PresentStore::default().check(&with_key_as_ca);
+        for refused in [for_reload(&with_key_as_ca, None).err(), again.err()] {
             assert!(refused.is_some_and(|why| why.contains("store.key: there is no certificate")));
         }
         let why = check(&config("run:/nowhere/store web", "")).expect_err("it is missing");
@@ -373,7 +345,8 @@ mod tests {
     fn a_store_without_encryption_can_move_to_one_with_it() {
         assert_eq!(read_for(None, None), Ok(StoreFiles::default()));
         let wanted = read_for(None, Some("s3:https://127.0.0.1:9/bucket/web"));
-        assert!(wanted.as_ref().is_ok_and(|it| !it.ca_pem.is_empty()), "install ca-certificates");
+        let has_some = wanted.as_ref().is_ok_and(|it| it.authorities != Authorities::default());
+        assert!(has_some, "install ca-certificates");
         for address in ["run:/usr/bin/store web", "etcd:http://127.0.0.1:9/web"] {
             assert_eq!(read_for(None, Some(address)), wanted, "{address}");
         }

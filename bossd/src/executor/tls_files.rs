@@ -120,10 +120,11 @@ pub(super) fn read_file(path: &Path, longest: u64) -> io::Result<Vec<u8>> {
     // Does not block if the file is a named pipe.
     let open = fs::OpenOptions::new().read(true).custom_flags(OFlag::O_NONBLOCK.bits()).open(path);
     let file = open?;
-    if !file.metadata()?.is_file() {
+    let found = file.metadata()?;
+    if !found.is_file() {
         return Err(io::Error::other("it is not a plain file"));
     }
-    let mut bytes = Vec::new();
+    let mut bytes = Vec::with_capacity(found.len().min(longest).try_into().unwrap_or(0));
     file.take(longest + 1).read_to_end(&mut bytes)?;
     if bytes.len() as u64 > longest {
         return Err(io::Error::other(format!("it is larger than {} KiB", longest / 1024)));

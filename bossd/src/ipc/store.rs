@@ -1,18 +1,17 @@
 //! What the executor does for a record in a store: it reads the credentials, and has programs run.
 
 use std::fmt;
-use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use store::Authorities;
 
 /// The files for the connection to a store.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StoreFiles {
     /// The text of the file with the credentials, if there is one.
     pub credentials: Option<String>,
-    /// The authorities that can sign the store's certificate. Copies share them, because those of the
-    /// system have over 200 kB.
-    pub ca_pem: Arc<[u8]>,
+    /// The authorities that can sign the store's certificate.
+    pub authorities: Authorities,
 }
 
 impl fmt::Debug for StoreFiles {
@@ -54,7 +53,7 @@ mod tests {
     #[test]
     fn the_credentials_are_not_shown() {
         let credentials = Some("secret = geheim".to_owned());
-        let files = StoreFiles { credentials, ca_pem: Arc::from(*b"geheim") };
+        let files = StoreFiles { credentials, ..StoreFiles::default() };
         assert_eq!(format!("{files:?}"), "StoreFiles { .. }");
     }
 }

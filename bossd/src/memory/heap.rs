@@ -2,44 +2,62 @@
 //! The kernel refuses that for locked pages, so the lock is lifted for a moment. A process that needs
 //! the whole program never does so.
 
+use std::hint::black_box;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use nix::sys::mman::munlockall;
 use tracing::warn;
 
-use super::{CHANGING_LOCKS, IS_LOCKED, NEEDS_ALL, lock_what_is_used};
-use crate::{journal, sys};
+use super::{BETWEEN_GIVING_BACK, CHANGING_LOCKS, IS_LOCKED, NEEDS_ALL, lock_what_is_used};
+use crate::{clock, journal, sys};
 
 static IS_DUE: AtomicBool = AtomicBool::new(false);
 
-/// Tells that much of the heap has become free. This is for rare events in the elector: its other threads
-/// may have to wait while the heap shrinks.
-pub fn shrink_heap_soon() {
-    IS_DUE.store(true, Ordering::Relaxed);
+/// Shrinks the heap as soon as that is allowed. Await this on the thread that had the peak. It is for rare
+/// events in the elector, whose other threads may have to wait meanwhile.
+pub async fn shrink_heap() {
+    if !IS_DUE.swap(true, Ordering::Relaxed) {
+        while clock::pause(BETWEEN_GIVING_BACK).await.is_ok() && !try_to_shrink() {}
+        IS_DUE.store(false, Ordering::Relaxed);
+    }
 }
 
-/// Shrinks the heap if that is due and allowed now. Otherwise it stays due.
-pub(super) fn shrink_if_due() {
+/// Returns `false` if it is not allowed now.
+fn try_to_shrink() -> bool {
     // The thread that has this may wait for a disk.
-    let Ok(_changing) = CHANGING_LOCKS.try_lock() else { return };
-    if NEEDS_ALL.load(Ordering::Relaxed) || !IS_DUE.swap(false, Ordering::Relaxed) {
-        return;
+    let Ok(_changing) = CHANGING_LOCKS.try_lock() else { return false };
+    if NEEDS_ALL.load(Ordering::Relaxed) {
+        return false;
     }
     // Both calls run once before the lock is lifted. So their code is in memory, and the limits still
     // allow the lock.
-    sys::trim_heap();
+    trim();
     let can_lock = IS_LOCKED.load(Ordering::Relaxed) && lock_what_is_used().is_ok();
     if !can_lock || NEEDS_ALL.load(Ordering::Relaxed) || munlockall().is_err() {
-        return;
+        return !can_lock;
     }
-    sys::trim_heap();
+    trim();
     if let Err(why) = lock_what_is_used() {
         warn!(
             message_id = journal::SYSTEM_REFUSES,
             "the memory of bossd is no longer locked ({why}): restart it"
         );
     }
+    true
 }
+
+/// Each thread has its own part of the heap. The GNU C library gives back the end of that part only when
+/// it becomes free, and does not notice if the kernel refuses. So this lets the part grow and shrink once
+/// more, with blocks that are never filled.
+#[inline(never)]
+fn trim() {
+    drop(black_box([BLOCK; HIGHEST_PEAK / BLOCK].map(Vec::<u8>::with_capacity)));
+    sys::trim_heap();
+}
+
+const BLOCK: usize = sys::LARGE_BLOCK as usize / 2;
+/// More than the check of a store with TLS needs.
+const HIGHEST_PEAK: usize = 3 * 1024 * 1024;
 
 #[cfg(test)]
 mod tests {
@@ -60,15 +78,14 @@ mod tests {
             let is_locked = lock_what_is_used().is_ok();
             let mut blocks: Vec<_> = (0..PEAK_KB / 16).map(|_| vec![1_u8; 16 * 1024]).collect();
             // The last block keeps the heap from shrinking by itself.
-            let _last = std::hint::black_box(blocks.pop());
+            let _last = black_box(blocks.pop());
             drop(blocks);
             let half = kilobytes("Anonymous:") - PEAK_KB / 2;
             let shrinks = || {
-                shrink_if_due();
-                kilobytes("Anonymous:") < half
+                let is_done = try_to_shrink();
+                assert_eq!(kilobytes("Anonymous:") < half, is_done);
+                is_done
             };
-            assert!(!shrinks(), "it is not due");
-            shrink_heap_soon();
             NEEDS_ALL.store(true, Ordering::Relaxed);
             assert!(!shrinks(), "a boss keeps its lock");
             NEEDS_ALL.store(false, Ordering::Relaxed);
@@ -77,6 +94,22 @@ mod tests {
             drop(reading);
             assert!(shrinks());
             assert_eq!(kilobytes("Locked:") > 0, is_locked);
+        });
+    }
+
+    #[test]
+    fn a_peak_at_the_end_of_the_heap_of_a_thread_is_given_back() {
+        const PEAK_KB: usize = 2 * 1024;
+        let on_a_thread = || {
+            let half = kilobytes("Anonymous:") + PEAK_KB / 2;
+            drop(black_box([16 * 1024; PEAK_KB / 16].map(|size| vec![1_u8; size])));
+            assert!(try_to_shrink());
+            assert!(kilobytes("Anonymous:") < half);
+        };
+        alone(|| {
+            // Without the right to lock, the peak is given back at once.
+            let _ = lock_what_is_used();
+            std::thread::spawn(on_a_thread).join().expect("it is given back");
         });
     }
 }

@@ -37,7 +37,7 @@ impl CheckedStore {
         }
         let addresses = addresses(self.place.host())?;
         let tries = addresses.len().min(MOST_HOSTS);
-        let store = |place| Client::new(place, self.credentials.clone(), &self.ca_pem);
+        let store = |place| Client::new(place, self.credentials.clone(), &self.authorities);
         let record = store(self.place.clone())?;
         record.set_addresses(addresses);
         let beside = store(self.place.beside(&suffix))?.with_addresses_of(&record);

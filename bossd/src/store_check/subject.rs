@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
 use election::{ClusterId, Timing};
-use store::{Credentials, Place};
+use store::{Authorities, Credentials, Place};
 
 use crate::args::StoreChecking;
 use crate::config::{self, Config, Source, Sources};
@@ -24,7 +24,7 @@ pub(super) struct CheckedStore {
     pub(super) credentials_file: Option<PathBuf>,
     /// Says that they expire soon.
     pub(super) expiry_warning: Option<String>,
-    pub(super) ca_pem: Vec<u8>,
+    pub(super) authorities: Authorities,
     /// Used only if the address names a program.
     pub(super) program: StoreProgram,
     pub(super) timing: Timing,
@@ -71,7 +71,7 @@ impl CheckedStore {
                 .and_then(|_| config.store.as_ref()?.credentials.clone()),
             expiry_warning: store_files::expiry_warning(&config, credentials.as_ref())?,
             credentials,
-            ca_pem: files.ca_pem.to_vec(),
+            authorities: files.authorities,
             program: StoreProgram::at(address, &config),
             timing: config.cluster.state.timing,
             cluster: has_cluster.then(|| config.cluster.name.clone()),

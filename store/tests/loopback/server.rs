@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 use std::thread;
 
 use rustls::{ServerConfig, ServerConnection, StreamOwned};
-use store::{Client, Credentials, Kind, Place};
+use store::{Authorities, Client, Credentials, Kind, Place};
 
 pub(crate) const CREDENTIALS: &str =
     "aws_access_key_id = AKID\naws_secret_access_key = hunter2\naws_session_token = hunter3\n";
@@ -70,7 +70,7 @@ impl Server {
     pub(crate) fn client(&self) -> Client {
         let place = Place::parse(&format!("s3:http://{}/bucket/web", self.address)).unwrap();
         let credentials = Credentials::parse(CREDENTIALS, Kind::S3).unwrap();
-        Client::new(place, Some(credentials), &[]).unwrap()
+        Client::new(place, Some(credentials), &Authorities::default()).unwrap()
     }
 }
 

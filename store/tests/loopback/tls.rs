@@ -9,7 +9,7 @@ use rcgen::{BasicConstraints, CertificateParams, IsCa, KeyPair};
 use rustls::server::WebPkiClientVerifier;
 use rustls::{RootCertStore, ServerConfig, SupportedProtocolVersion};
 use rustls_pki_types::PrivateKeyDer;
-use store::{Client, Credentials, Failure, Kind, Place, Store};
+use store::{Authorities, Client, Credentials, Failure, Kind, Place, Store};
 
 use crate::server::{CREDENTIALS, Server, answer};
 
@@ -53,8 +53,11 @@ fn client(server: &Server, ca: &str) -> Result<Client, String> {
 
 fn client_with(server: &Server, ca: &str, credentials: &str) -> Result<Client, String> {
     let place = Place::parse("s3:https://store.example/bucket/web")?;
-    let client =
-        Client::new(place, Some(Credentials::parse(credentials, Kind::S3)?), ca.as_bytes())?;
+    let client = Client::new(
+        place,
+        Some(Credentials::parse(credentials, Kind::S3)?),
+        &Authorities::from_pem(ca.as_bytes()),
+    )?;
     // The name is never looked up.
     client.set_addresses(vec![server.address]);
     Ok(client)
@@ -128,7 +131,9 @@ async fn a_certificate_for_another_name_is_not_blamed_on_its_authority() {
     let (server, certificate) = start();
     let place = Place::parse(&format!("s3:https://{}/bucket/web", server.address)).unwrap();
     let credentials = Credentials::parse(CREDENTIALS, Kind::S3).unwrap();
-    let client = Client::new(place, Some(credentials), certificate.as_bytes()).unwrap();
+    let client =
+        Client::new(place, Some(credentials), &Authorities::from_pem(certificate.as_bytes()))
+            .unwrap();
     let Err(Failure::Refused(why)) = client.read().await else { panic!("it is refused") };
     assert!(why.contains("another name") && !why.contains("[store] ca"), "{why}");
 }
@@ -175,7 +180,9 @@ async fn an_address_with_the_wrong_scheme_names_the_other_one() {
     for (address, scheme, hint) in wrong {
         let place = Place::parse(&format!("s3:{scheme}://{address}/bucket/web")).unwrap();
         let credentials = Credentials::parse(CREDENTIALS, Kind::S3).unwrap();
-        let client = Client::new(place, Some(credentials), certificate.as_bytes()).unwrap();
+        let client =
+            Client::new(place, Some(credentials), &Authorities::from_pem(certificate.as_bytes()))
+                .unwrap();
         let Err(Failure::Unknown(why)) = client.read().await else { panic!("it cannot be read") };
         assert!(why.ends_with(&format!("the address needs {hint}")), "{why}");
     }

@@ -50,8 +50,10 @@ pub fn write_list() -> anyhow::Result<()> {
 /// Adds the functions that this cluster calls at rest.
 fn trace(mut cluster: Boss, all: &[Function], used: &mut Used) -> anyhow::Result<()> {
     let boss = cluster.settled();
+    let follower = (boss + 1) % cluster.hosts();
     // Most hooks are scripts, whose first line is checked every second.
-    cluster.add_script((boss + 1) % cluster.hosts());
+    cluster.add_script(follower);
+    cluster.add_store_files(follower);
     pass(SETTLING);
     let processes: Vec<_> = (0..cluster.hosts()).flat_map(|host| cluster.daemon(host)).collect();
     let (of_boss, hooks) = (cluster.daemon(boss), cluster.lines().len());
@@ -82,8 +84,11 @@ fn is_loop(name: &str) -> bool {
         "7network",
         "5store6thread",
     ];
+    const PROCESSES: [&str; 4] =
+        ["5bossd8executor3run", "5bossd7elector3run", "6worker3run3run", "8stand_in3run"];
     let is_thread = name.contains("__rust_begin_short_backtrace");
-    name.ends_with("5bossd4main") || is_thread && THREADS.iter().any(|module| name.contains(module))
+    PROCESSES.iter().any(|main| name.ends_with(main))
+        || is_thread && THREADS.iter().any(|module| name.contains(module))
 }
 
 /// Returns the functions of a file, sorted by their addresses.

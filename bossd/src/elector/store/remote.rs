@@ -2,17 +2,17 @@
 //! addresses, no request waits for a name server, because that may be what was lost.
 
 use std::cell::Cell;
-use std::pin::pin;
+use std::pin::Pin;
 use std::rc::Rc;
 use std::time::Duration;
 
 use ::store::{Client, Failure, Object, Store, Swap};
 use election::{Moment, Span};
-use tokio::task::spawn_local;
 use tokio::time::timeout;
 
 use crate::clock;
 use crate::elector::look_ups::LookUps;
+use crate::local_task::spawn_local;
 
 /// How long the addresses of a store are used before they are looked up again.
 const FRESH: Span = Span::from_secs(60);
@@ -42,16 +42,16 @@ impl Remote {
         Self { client: Rc::new(client.with_addresses_of(&self.client)), ..self.clone() }
     }
 
+    /// A request has several kilobytes, so it is on the heap and not in each future that awaits it.
     async fn ask<T>(
         &self,
-        request: impl Future<Output = Result<T, Failure>>,
+        mut request: Pin<Box<impl Future<Output = Result<T, Failure>>>>,
     ) -> Result<T, Failure> {
         if self.looked_up.get().is_none() {
             let why = |why| Failure::Refused(format!("{} cannot be looked up: {why}", self.host));
             self.look_up().await.map_err(why)?;
         }
         self.look_up_after(FRESH);
-        let mut request = pin!(request);
         let early = timeout(SLOW, &mut request).await;
         if !matches!(early, Ok(Ok(_))) {
             self.look_up_after(WHILE_IN_TROUBLE);
@@ -82,11 +82,11 @@ impl Remote {
 
 impl Store for Remote {
     async fn read(&self) -> Result<Option<Object>, Failure> {
-        self.ask(self.client.read()).await
+        self.ask(Box::pin(self.client.read())).await
     }
 
     async fn swap(&self, expected: Option<&str>, bytes: &[u8]) -> Result<Swap, Failure> {
-        self.ask(self.client.swap(expected, bytes)).await
+        self.ask(Box::pin(self.client.swap(expected, bytes))).await
     }
 }
 
@@ -109,7 +109,7 @@ mod tests {
             let (asks, mut asked) = mpsc::unbounded_channel();
             let look_ups = LookUps::new(move |_, question| asks.send(question).is_ok());
             let place = Place::parse("etcd:http://127.0.0.1:9/web").expect("valid");
-            let client = Client::new(place, None, &[]).expect("valid");
+            let client = Client::new(place, None, &::store::Authorities::default()).expect("valid");
             client.set_addresses(vec![address.parse().expect("an address")]);
             let remote = Remote::new(client, "store.example:9", look_ups);
             remote.looked_up.set(Some(clock::now().minus(WHILE_IN_TROUBLE)));

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use ::store::{Client, Credentials, Expiry, Failure, Object, Place, Store, Swap};
 use election::{ClusterState, StoreAnswer, StoreOrder, StoreRequest, Tag};
 use tokio::sync::mpsc::{self, UnboundedReceiver, UnboundedSender};
-use tokio::task::{LocalSet, spawn_blocking, spawn_local};
+use tokio::task::{LocalSet, spawn_blocking};
 use tracing::info;
 
 use super::fitness::{self, FILE, FitnessResult, NoVerdict};
@@ -18,6 +18,7 @@ use super::remote::Remote;
 use super::trial::{TrialResult, try_write};
 use crate::elector::look_ups::LookUps;
 use crate::ipc::store::StoreFiles;
+use crate::local_task::spawn_local;
 use crate::memory;
 use crate::program_store::ProgramStore;
 use crate::state::record::{NoRecord, RecordText};
@@ -209,7 +210,7 @@ impl OpenRecord {
         let object = self.beside(helpers).map_err(NoVerdict::Unreachable)?;
         let verdict = fitness::examine(Rc::new(object), &self.access.text.place).await;
         if !matches!(verdict, Err(NoVerdict::Unreachable(_))) {
-            memory::shrink_heap_soon();
+            spawn_local(memory::shrink_heap());
         }
         let verdict = verdict?;
         let (directory, kept) = (helpers.directory.clone(), verdict.clone());
@@ -300,7 +301,7 @@ impl StoreObject {
         let credentials = access.credentials(&place)?;
         let place = beside.map_or_else(|| place.clone(), |suffix| place.beside(suffix));
         let host = place.host().to_owned();
-        let client = Client::new(place, credentials, &files.ca_pem)?;
+        let client = Client::new(place, credentials, &files.authorities)?;
         Ok(Self::Remote(match record {
             Some(Self::Remote(record)) => record.sharing_addresses(client),
             _ => Remote::new(client, &host, helpers.look_ups.clone()),

@@ -20,6 +20,7 @@ use crate::executor::stand_in::StandIn;
 use crate::executor::supervise::{Elector, Restart, StartedElector};
 use crate::executor::tls_files::Trouble;
 use crate::ipc::{Part, StartUp, ToElector};
+use crate::local_task::spawn_local;
 use crate::{journal, sysexits, systemd};
 
 impl Daemon {
@@ -225,7 +226,7 @@ impl Daemon {
         let (reaped, reaping) = oneshot::channel();
         self.reaping = Some(reaping);
         let end = elector.end();
-        tokio::task::spawn_local(async move {
+        spawn_local(async move {
             let _ = reaped.send(end.await);
         });
     }

@@ -10,6 +10,7 @@ use crate::executor::blocking::run_within;
 use crate::executor::renewal::RenewalStep;
 use crate::ipc::{Part, RenewalNews, RenewalOrder, ToElector};
 use crate::journal;
+use crate::local_task::spawn_local;
 use crate::tls::renewal::{RenewalAnswer, RenewalRequest};
 use crate::tls::{TlsMaterial, signing};
 
@@ -85,7 +86,7 @@ impl Daemon {
         let Some(elector) = &self.elector else { return };
         let (elector, config) = (elector.to.clone(), &self.environment.config);
         let (directory, cluster) = (config.tls.authority.clone(), config.cluster.name.clone());
-        tokio::task::spawn_local(async move {
+        spawn_local(async move {
             let name = node.clone();
             let work = move || -> RenewalAnswer {
                 let directory = directory.ok_or("[tls] authority is not set there")?;

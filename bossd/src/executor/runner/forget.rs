@@ -10,6 +10,7 @@ use super::by_command::run;
 use super::tree::Spared;
 use super::unit_name::UnitNames;
 use crate::clock;
+use crate::local_task::spawn_local;
 
 /// The pauses before each try to forget a unit: systemd may start it late, and needs a moment to
 /// end it.
@@ -25,7 +26,7 @@ const AFTER_START: Span = Span::from_secs(2);
 
 /// Forgets one unit, in a separate task.
 pub(super) fn later(unit: String, spared: Spared) {
-    tokio::task::spawn_local(async move {
+    spawn_local(async move {
         let units = [unit];
         for look in LOOKS {
             let _ = clock::pause(look).await;
@@ -43,7 +44,7 @@ async fn forget(units: &[String], spared: &Spared) {
 
 /// Forgets the units of earlier processes of this instance, in a separate task.
 pub(super) fn earlier(names: UnitNames, spared: Spared) {
-    tokio::task::spawn_local(async move {
+    spawn_local(async move {
         let _ = clock::pause(AFTER_START).await;
         let list = ["list-units", "--all", "--plain", "--no-legend", "--state=failed,exited"];
         let list: Vec<_> =

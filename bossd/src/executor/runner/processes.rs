@@ -17,7 +17,7 @@ use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
 use tokio::runtime;
 use tokio::sync::{mpsc, oneshot};
-use tokio::task::{LocalSet, spawn_local};
+use tokio::task::LocalSet;
 
 use super::groups::Group;
 use super::survivors::{Survivors, Whose};
@@ -26,6 +26,7 @@ use super::tree::searches::Searches;
 use super::tree::{Bystanders, Spared, UNTIL_KILL, Watched};
 use crate::clock;
 use crate::hooks::plan::{Call, HookEvent};
+use crate::local_task::spawn_local;
 
 /// A handle to the thread, which ends with it.
 #[derive(Debug)]

@@ -20,6 +20,7 @@ use crate::executor::blocking::run_within;
 use crate::executor::network::{Network, NetworkConfig, Placed};
 use crate::executor::record::Record;
 use crate::journal;
+use crate::local_task::spawn_local;
 
 /// What a promote needs before it calls its first hook.
 pub(super) struct Preparation {
@@ -75,7 +76,7 @@ impl Transitions {
         let Some(epoch) = acting.filter(|_| !self.config.addresses.is_empty()) else { return };
         let (network, machine, config) =
             (self.network.clone(), self.machine.clone(), self.config.clone());
-        let task = tokio::task::spawn_local(async move {
+        let task = spawn_local(async move {
             if let Err(why) = set_more(&network, &machine, &config, epoch).await {
                 warn!(message_id = journal::ADDRESS_REFUSED, "after the reload: {why}");
             }

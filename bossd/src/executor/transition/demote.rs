@@ -20,6 +20,7 @@ use crate::executor::escalate::{self, Emergency};
 use crate::executor::worker::messages::Role;
 use crate::hooks::directory::Hook;
 use crate::hooks::plan::{HookContext, HookEvent, HookState, plan};
+use crate::local_task::spawn_local;
 
 /// How long a demote whose hooks are known waits for disks: it only has to ask for the units that
 /// follow the boss.
@@ -69,7 +70,7 @@ impl Transitions {
         let (network, mut limit_of_addresses) = (self.network.clone(), limits.clone());
         let (pause, attempts) = (self.pause_before_demote(limit), self.attempts.clone());
         let mut tasks = self.end_tasks(epoch, &limits);
-        tokio::task::spawn_local(async move {
+        spawn_local(async move {
             if pause > Span::ZERO {
                 let _ = clock::pause(pause).await;
             }
@@ -139,7 +140,7 @@ impl Transitions {
             acted_since_boot,
         };
         let (spared, outcomes) = (self.spared.clone(), self.outcomes.clone());
-        tokio::task::spawn_local(escalate::run(emergency, spared, outcomes));
+        spawn_local(escalate::run(emergency, spared, outcomes));
     }
 }
 

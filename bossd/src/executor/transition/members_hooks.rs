@@ -21,6 +21,7 @@ use crate::executor::blocking::run_within;
 use crate::hooks::plan::{Call, HookContext, HookEvent, HookState, plan};
 use crate::ipc::members::changes;
 use crate::ipc::{HookFacts, ListedMember};
+use crate::local_task::spawn_local;
 
 /// At most one call in this time, so that an unstable link does not keep the hooks busy.
 pub(super) const BETWEEN_CALLS: Span = Span::from_secs(1);
@@ -172,7 +173,7 @@ impl Transitions {
             (self.config.clone(), self.survivors.clone(), self.disks());
         let is_refused = self.missed.is_refused.clone();
         let (cancel, mut cancelled) = watch::channel(false);
-        tokio::task::spawn_local(async move {
+        spawn_local(async move {
             let found = tokio::select! {
                 biased;
                 // A transition that is due now does not wait for a disk.

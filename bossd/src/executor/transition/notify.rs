@@ -15,6 +15,7 @@ use crate::hooks::directory::Hook;
 use crate::hooks::plan::{HookContext, HookEvent, HookState, plan};
 use crate::ipc::HookFacts;
 use crate::journal;
+use crate::local_task::spawn_local;
 
 /// At most one `reassert` runs in this time, so that an unstable link does not keep the hooks busy.
 pub(super) const BETWEEN_REASSERTS: Span = Span::from_secs(5);
@@ -103,7 +104,7 @@ impl Transitions {
         let started = started.map(<[Hook]>::to_vec);
         let (cancel, mut cancelled) = watch::channel(false);
         self.running = Running::Notify { cancel };
-        tokio::task::spawn_local(async move {
+        spawn_local(async move {
             let found = tokio::select! {
                 biased;
                 // A transition that is due now does not wait for a disk.

@@ -15,6 +15,7 @@ use crate::clock;
 use crate::executor::worker::messages::Role;
 use crate::hooks::kept;
 use crate::hooks::plan::{HookEvent, HookState, plan};
+use crate::local_task::spawn_local;
 
 impl Transitions {
     /// Runs the promote hooks of `epoch`. A running `follow` is ended first, and a waiting one is
@@ -54,7 +55,7 @@ impl Transitions {
         let (runner, machine) = (self.runner.clone(), self.machine.clone());
         let (config, outcomes) = (self.config.clone(), self.outcomes.clone());
         let (survivors, keepalived) = (self.survivors.clone(), self.keepalived.clone());
-        tokio::task::spawn_local(async move {
+        spawn_local(async move {
             let begun = clock::now();
             let prepared = tokio::select! {
                 biased;

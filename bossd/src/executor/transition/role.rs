@@ -11,7 +11,6 @@ mod hooks;
 
 use election::{Epoch, Moment, Span};
 use tokio::sync::{mpsc, watch};
-use tokio::task::spawn_local;
 use tracing::{error, info};
 
 use self::hooks::RoleHooks;
@@ -27,6 +26,7 @@ use crate::executor::runner::tree::orphans::TasksOf;
 use crate::executor::worker::messages::{OwnRole, ToWorker};
 use crate::ipc::RoleOrder;
 use crate::journal;
+use crate::local_task::spawn_local;
 
 /// How often to look at processes that have survived SIGKILL.
 const BETWEEN_LOOKS: Span = Span::from_secs(1);

@@ -19,6 +19,7 @@ use crate::executor::runner::tree::orphans::TasksOf;
 use crate::executor::worker::handle::WorkerOrders;
 use crate::executor::worker::messages::{Role, ToWorker};
 use crate::ipc::HookFacts;
+use crate::local_task::spawn_local;
 
 /// What the worker was told, and what it has answered.
 #[derive(Default)]
@@ -102,7 +103,7 @@ impl Transitions {
         let (worker, answers) = (self.tasks.worker.clone(), self.tasks.ended.subscribe());
         let whose = TasksOf::Boss;
         let ending = TasksEnding { whose, epoch, worker, answers, limits: limits.clone() };
-        tokio::task::spawn_local(async move {
+        spawn_local(async move {
             let left = ending.run(&runner).await;
             may_run.set(!left.is_empty());
             survivors.add(&left);

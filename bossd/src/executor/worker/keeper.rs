@@ -9,7 +9,6 @@ use std::process::ExitStatus;
 use election::Span;
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot, watch};
-use tokio::task::spawn_local;
 use tracing::{info, warn};
 
 use super::handle::{WorkerOrders, WorkerProcess};
@@ -26,6 +25,7 @@ use crate::executor::runner::tree::{Spared, SparedGuard, Watched};
 use crate::executor::starter::Starter;
 use crate::executor::supervise::{Restart, Restarts};
 use crate::journal;
+use crate::local_task::spawn_local;
 
 /// The executor's side of the workers.
 pub(in crate::executor) struct WorkerKeeper {

@@ -8,7 +8,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::{Pid, getsid};
 use tokio::runtime::Handle;
 use tokio::sync::oneshot;
-use tokio::task::{spawn_blocking, spawn_local};
+use tokio::task::spawn_blocking;
 
 use super::{MARK, pause};
 use crate::clock;
@@ -16,6 +16,7 @@ use crate::executor::environs::{Environs, ProcessesFound};
 use crate::executor::runner::survivors::Survivors;
 use crate::executor::runner::tree::Spared;
 use crate::executor::runner::tree::orphans::ProgramTree;
+use crate::local_task::spawn_local;
 
 /// Kills the orphans that come from this worker, which has ended, with everything below them. They have
 /// its variable or its session. `find` returns the present orphans. Returns the processes that have

@@ -21,6 +21,7 @@ use super::{Rest, checks, score, store_program, tasks};
 use crate::config::{self, Config};
 use crate::executor::runner::gate::give_up_oom_score;
 use crate::executor::runner::tree::{Spared, become_subreaper, kill_leftovers, reap_adopted};
+use crate::local_task::spawn_local;
 use crate::{ipc, journal, logging, memory, parent, sysexits};
 
 /// Takes the news for the executor.
@@ -49,6 +50,7 @@ fn works(news: &News, spared: &Spared) -> Vec<Box<dyn Work>> {
 }
 
 /// Runs the worker, and returns the exit status.
+#[inline(never)]
 pub fn run() -> u8 {
     // Its programs are found by this session after its death, also if they have changed their
     // environment. And in a shell, Ctrl-C must not reach it. This fails only if it was started by hand.
@@ -95,7 +97,7 @@ async fn serve() -> io::Result<()> {
     let (news, mut told) = mpsc::unbounded_channel();
     let spared = Spared::default();
     let mut works = works(&news, &spared);
-    tokio::task::spawn_local(memory::keep_giving_back());
+    spawn_local(memory::keep_giving_back());
     let rest = Rest::new();
     let mut beat = pin!(rest.take(Span::ZERO));
     loop {

@@ -13,6 +13,7 @@ use super::program::{self, Interruption, WorkerProgram};
 use super::run::{News, Work};
 use crate::config::Config;
 use crate::executor::runner::tree::Spared;
+use crate::local_task::spawn_local;
 
 /// Returns the work that runs the program.
 #[allow(clippy::unnecessary_wraps, reason = "as for the other kinds of work")]
@@ -53,7 +54,7 @@ impl Work for Score {
         };
         let (stop, stopped) = watch::channel(());
         let (news, spared) = (self.news.clone(), self.spared.clone());
-        tokio::task::spawn_local(ask(program, EVERY, news, spared, stopped));
+        spawn_local(ask(program, EVERY, news, spared, stopped));
         self.asked = Some((path.clone(), stop));
     }
 

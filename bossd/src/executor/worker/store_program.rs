@@ -8,7 +8,6 @@ use std::rc::Rc;
 use ::store::{MOST_BYTES, Place};
 use election::Span;
 use tokio::sync::watch;
-use tokio::task::spawn_local;
 
 use super::exchange::Exchange;
 use super::messages::{FromWorker, ToWorker};
@@ -19,6 +18,7 @@ use crate::account::Account;
 use crate::config::{self, Config};
 use crate::executor::runner::tree::Spared;
 use crate::ipc::store::{ProgramCall, ProgramOutput, ProgramVerb};
+use crate::local_task::spawn_local;
 use crate::program_store::Caller;
 
 /// The beginning of such an address.

@@ -122,6 +122,20 @@ impl Boss {
         fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).expect("our own file");
     }
 
+    /// Gives a host of a pair the files that most stores need. bossd checks them every few seconds, but
+    /// does not use them before a reload.
+    pub fn add_store_files(&self, host: usize) {
+        if self.store.is_none() {
+            return;
+        }
+        let [key, node] = ["store.key", "node.toml"].map(|it| self.bed.node(host).dir.join(it));
+        fs::write(&key, "aws_access_key_id = a\naws_secret_access_key = b\n")
+            .expect("our own directory");
+        fs::set_permissions(&key, fs::Permissions::from_mode(0o600)).expect("our own file");
+        let text = fs::read_to_string(&node).expect("our own file");
+        fs::write(&node, text + "\n[store]\nca = \"tls/ca.crt\"\n").expect("our own file");
+    }
+
     fn is_realtime(&self) -> bool {
         [REALTIME, PAIR].contains(&self.name)
     }

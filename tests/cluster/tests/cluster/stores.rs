@@ -12,7 +12,7 @@ use bossctl::ca;
 use bossctl::playground::ports::reserve;
 use harness::store::TIE;
 use harness::{Bed, Seen, bossctl, bossd, http, programs, until};
-use store::{Client, Credentials, Failure, Kind, Object, Place, Store, Swap};
+use store::{Authorities, Client, Credentials, Failure, Kind, Object, Place, Store, Swap};
 use tempfile::TempDir;
 
 use crate::keepalived::write_script;
@@ -211,7 +211,8 @@ fn an_etcd_with_users_names_what_the_credentials_lack() {
     }
     let write = |text: Option<&str>| {
         let credentials = text.map(|text| Credentials::parse(text, Kind::Etcd).expect("valid"));
-        let client = Client::new(place.clone(), credentials, &[]).expect("a client");
+        let client =
+            Client::new(place.clone(), credentials, &Authorities::default()).expect("a client");
         run(async {
             client.read().await?;
             client.swap(None, b"text").await
@@ -234,7 +235,8 @@ fn an_etcd_with_users_names_what_the_credentials_lack() {
 #[test]
 fn an_etcd_that_is_full_is_named_with_the_remedy() {
     let Some((_etcd, address)) = start_etcd(&["--quota-backend-bytes=1"]) else { return };
-    let client = Client::new(Place::parse(&address).expect("an address"), None, &[]);
+    let client =
+        Client::new(Place::parse(&address).expect("an address"), None, &Authorities::default());
     let result = run(client.expect("a client").swap(None, b"text"));
     let Err(Failure::Unknown(why)) = &result else { panic!("{result:?}") };
     assert!(why.contains("etcd is full") && why.contains("--auto-compaction-retention"), "{why}");
@@ -410,7 +412,7 @@ fn the_client_speaks_s3_with_moto() {
     let place = Place::parse(&format!("s3:http://{address}/witness/web")).expect("an address");
     let keys = "aws_access_key_id = boss\naws_secret_access_key = secret\n";
     let keys = Credentials::parse(keys, Kind::S3).expect("credentials");
-    let client = Client::new(place, Some(keys), &[]).expect("a client");
+    let client = Client::new(place, Some(keys), &Authorities::default()).expect("a client");
     run(async {
         let tag = |swap: Result<Swap, Failure>| match swap {
             Ok(Swap::Done(tag)) => tag,

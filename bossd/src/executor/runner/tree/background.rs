@@ -23,6 +23,7 @@ use crate::executor::runner::cgroup::is_where_we_are;
 use crate::hooks::directory::HookKind;
 use crate::hooks::plan::{Call, HookEvent};
 use crate::journal;
+use crate::local_task::spawn_local;
 
 #[derive(Debug)]
 pub struct BackgroundProcesses {
@@ -91,7 +92,7 @@ impl BackgroundProcesses {
             return self.end_now().await;
         }
         if !found_nothing && !self.watched.replace(true) {
-            tokio::task::spawn_local(self.clone().watch());
+            spawn_local(self.clone().watch());
         }
         Vec::new()
     }

@@ -15,7 +15,7 @@ use std::rc::Rc;
 use control::model::Check;
 use election::Moment;
 use tokio::sync::watch;
-use tokio::task::{JoinHandle, spawn_local};
+use tokio::task::JoinHandle;
 
 use super::messages::{FromWorker, ToWorker};
 use super::pause;
@@ -23,6 +23,7 @@ use super::run::{News, Work};
 use crate::clock;
 use crate::config::{CheckConfig, CheckKind, Config};
 use crate::executor::runner::tree::Spared;
+use crate::local_task::spawn_local;
 use unit::UnitConnection;
 use verdict::CheckVerdict;
 

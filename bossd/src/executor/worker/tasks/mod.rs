@@ -20,7 +20,6 @@ use control::interface::Done;
 use control::task::ChangeTask;
 use election::Span;
 use tokio::sync::{Notify, OnceCell};
-use tokio::task::spawn_local;
 
 use self::change::change;
 use self::file::SavedFile;
@@ -34,6 +33,7 @@ use crate::config::{Config, TaskConfig, no_such_task};
 use crate::executor::runner::tree::Spared;
 use crate::executor::runner::tree::orphans::TasksOf;
 use crate::ipc::HookFacts;
+use crate::local_task::spawn_local;
 
 /// Returns the work that runs the tasks.
 #[allow(clippy::unnecessary_wraps, reason = "as for the other kinds of work")]
