@@ -98,7 +98,8 @@ impl Unfit {
 /// Checks a store. This takes some seconds, and up to a minute if the store accepts one write a
 /// second. Must be called in a [`LocalSet`](tokio::task::LocalSet).
 pub async fn check<S: Store + 'static>(store: Rc<S>) -> Result<Figures, Unfit> {
-    let mut check = Check { store, texts: Texts::new(), times: Vec::new(), racers: Vec::new() };
+    let mut check =
+        Check { store, texts: Texts::new(), times: Vec::new(), racers: Vec::new(), mute: 0 };
     let first = check.begin().await?;
     check.must_refuse(None).await?;
     let tag = check.write_often(first.clone()).await?;
@@ -113,6 +114,8 @@ struct Check<S> {
     times: Vec<Duration>,
     /// For each race, the number of clear answers.
     racers: Vec<usize>,
+    /// How many races in a row had neither a clear answer nor a winner.
+    mute: usize,
 }
 
 impl<S: Store + 'static> Check<S> {
@@ -248,10 +251,11 @@ impl<S: Store + 'static> Check<S> {
         }
         self.racers.push(results.iter().flatten().count());
         let next = judge(tag, &texts, &results, self.read().await?)?;
-        let is_mute = next.is_none() && self.racers.ends_with(&[0; TRIES]);
+        let is_mute = next.is_none() && results.iter().all(Result::is_err);
+        self.mute = if is_mute { self.mute + 1 } else { 0 };
         match results.pop() {
             // Each of the remaining races could take as long as a request may.
-            Some(Err(why)) if is_mute => Err(Unfit::NoAnswer(format!(
+            Some(Err(why)) if self.mute == TRIES => Err(Unfit::NoAnswer(format!(
                 "none of {WRITERS} writers got a clear answer in {TRIES} races in a row ({why}). Try \
                  again when it has less to do"
             ))),

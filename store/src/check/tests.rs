@@ -28,6 +28,8 @@ enum Fault {
     SaysNo,
     /// Answers no write from the third race on.
     Chokes,
+    /// Answers no write of a race, but takes one in all races but one.
+    Mumbles,
 }
 
 struct Memory {
@@ -58,6 +60,15 @@ impl Store for Memory {
     async fn swap(&self, expected: Option<&str>, bytes: &[u8]) -> Result<Swap, Failure> {
         if self.fault == Fault::Chokes && self.writes.get() > 12 {
             return Err(Failure::Unknown("no answer for 5 s".to_owned()));
+        }
+        if self.fault == Fault::Mumbles && self.writes.get() > 10 && expected != Some("1") {
+            self.writes.set(self.writes.get() + 1);
+            let race = (self.writes.get() - 12) / 32;
+            if race != 7 {
+                let tag = format!("race {race}");
+                self.object.replace(Some(Object { tag, bytes: bytes.to_vec() }));
+            }
+            return Err(Failure::Unknown("504".to_owned()));
         }
         let fits = self.object.borrow().as_ref().map(|it| it.tag.as_str()) == expected;
         if self.fault == Fault::Races {
@@ -119,6 +130,7 @@ async fn the_races_end_early_with_the_reason_if_no_writer_gets_an_answer() {
     let text = unfit.to_string();
     assert!(text.contains("in 5 races") && text.contains("no answer for 5 s"), "{text}");
     assert!(!unfit.is_proven());
+    assert_eq!(check_with(Fault::Mumbles).await, None, "races with a winner count");
 }
 
 #[tokio::test]
