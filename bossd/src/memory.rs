@@ -37,7 +37,8 @@ static LAYOUT: OnceLock<Layout> = OnceLock::new();
 static IS_LOCKED: AtomicBool = AtomicBool::new(false);
 /// This process needs the [`WholeProgram`].
 static NEEDS_ALL: AtomicBool = AtomicBool::new(false);
-/// Keeps [`heap`] from lifting a lock of the [`WholeProgram`] that has just been taken.
+/// Keeps [`heap`] from lifting a lock of the [`WholeProgram`] that has just been taken, and keeps its code
+/// in memory while it has lifted the lock.
 static CHANGING_LOCKS: Mutex<()> = Mutex::new(());
 
 /// Tells where the parts of the program are. Only the program bossd knows that.
@@ -78,7 +79,9 @@ pub async fn keep_giving_back() -> Infallible {
         while alarm.set(clock::now().plus(BETWEEN_GIVING_BACK)).is_ok()
             && alarm.fired().await.is_ok()
         {
-            if let Some(layout) = LAYOUT.get().filter(|_| !NEEDS_ALL.load(Ordering::Relaxed)) {
+            if let Some(layout) = LAYOUT.get().filter(|_| !NEEDS_ALL.load(Ordering::Relaxed))
+                && let Ok(_changing) = CHANGING_LOCKS.try_lock()
+            {
                 layout.give_back_seldom();
             }
         }

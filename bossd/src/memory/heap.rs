@@ -107,6 +107,7 @@ mod tests {
             assert!(kilobytes("Anonymous:") < half);
         };
         alone(|| {
+            sys::keep_heap_small();
             // Without the right to lock, the peak is given back at once.
             let _ = lock_what_is_used();
             std::thread::spawn(on_a_thread).join().expect("it is given back");

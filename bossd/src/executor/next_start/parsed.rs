@@ -1,4 +1,5 @@
-//! Reads the configuration as a start does, but parses it only after a change.
+//! Reads the configuration as a start does, but parses it only after a change. If the files do not list this
+//! server, its address is still looked up each time.
 
 use std::path::Path;
 
