@@ -9,12 +9,33 @@ use world::{ElectorInput, HostId, MILLI};
 
 use crate::fault::Fault;
 use crate::mutants::ShellMutant;
+use crate::rules::Rule;
 use crate::simulation::{Event, World};
 
 /// Set in the incarnation of a host that was wiped.
 const LIFE: u128 = 1 << 112;
 
+/// Returns whether full disks are known before they refuse a write, in the world of this seed. The
+/// remainders leave the worlds of `seeds.txt` as they were when they failed.
+pub(crate) fn disks_warn(seed: u64) -> bool {
+    matches!(seed % 13, 8 | 12)
+}
+
 impl World {
+    /// K2: tells a node which disks are full. It knows that for its next input, so it can be wrong by then.
+    pub(crate) fn warn_of_disks(&mut self, host: HostId) {
+        if !self.disks_warn {
+            return;
+        }
+        let full = self.cluster.hosts.iter().filter(|it| it.own.disk_full);
+        let (full, now) = (full.map(|it| it.name.clone()).collect(), self.cluster.clock(host));
+        let Some(elector) = &mut self.cluster.hosts[host].elector else { return };
+        elector.node.warn_of_disks(full);
+        if elector.node.spares_disk(now) {
+            self.oracle.rules.taken(Rule::K2);
+        }
+    }
+
     pub(crate) fn begin_write(&mut self, host: HostId, life: u64, write: Write) {
         let mut delay = self.random.between(MILLI / 2, 4 * MILLI);
         let own = &self.cluster.hosts[host].own;

@@ -135,6 +135,7 @@ impl Environment for World {
         elector.node.handle_message(here.own.cached_now.unwrap_or(now), envelope);
         self.freed = false;
         self.oracle.event(self.cluster.now, host, Some(&heard), &self.cluster.hosts);
+        self.warn_of_disks(host);
         self.carry_out(host);
     }
 
@@ -218,6 +219,7 @@ impl Environment for World {
     fn handled(&mut self, host: HostId, written: bool) {
         self.freed = written;
         self.oracle.event(self.cluster.now, host, None, &self.cluster.hosts);
+        self.warn_of_disks(host);
     }
 
     fn store_answers(&mut self, host: HostId, answer: &StoreAnswer) {

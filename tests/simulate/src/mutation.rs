@@ -28,8 +28,8 @@ const FOR_EVERY_RULE: u64 = 600;
 /// cost only time. N10 decides something only if a store breaks its word, and N3's comparison of versions only
 /// if a write lands between a pre-vote and its vote. The scripts `confirm_alive`, `member_*`,
 /// `no_ping_pong`, `demote_again`, `role_*` and `store_*` notice them. A boss that hands over before its
-/// first result breaks no property; `boss_without_result` notices that. No disk warns before it
-/// refuses a write (K2); `full_disk_spared` notices that mutant.
+/// first result breaks no property; `boss_without_result` notices that. Nor does one that demotes
+/// for a full disk (K2); `full_disk_spared` notices that mutant.
 const OUTSIDE: [Broken; 26] = [
     Broken::Core(Mutant::V7BelievesForEver),
     Broken::Core(Mutant::R1IgnoresUnpromised),

@@ -121,6 +121,8 @@ pub(crate) struct World {
     pub(crate) new_life_until: Instant,
     /// In per cent.
     pub(crate) disk_errors: u64,
+    /// K2: the nodes learn which disks are full.
+    pub(crate) disks_warn: bool,
     pub(crate) log: Log,
     /// The faults are over.
     pub(crate) healing: bool,
@@ -154,6 +156,7 @@ impl World {
             stretch: if pair { store::stretch(seed) } else { 1 },
             new_life_until: 0,
             disk_errors: 0,
+            disks_warn: crate::disk::disks_warn(seed),
             log,
             healing: false,
             freed: false,
