@@ -102,8 +102,8 @@ where
     of_own_process(&arguments).map_or_else(|| parse_options(arguments), Ok)
 }
 
-/// Recognises the lasting processes that bossd starts itself. With clap, each of them would keep up to
-/// 100 kB of stack and heap that it needs only once.
+/// Recognises the lasting processes that bossd starts itself. With clap, each of them would keep about
+/// 50 kB of stack that it needs only once.
 fn of_own_process(arguments: &[OsString]) -> Option<Args> {
     let plain = |mode| Args { mode, config: DEFAULT_FILE.into(), effects: Effects::Real };
     let stand_in = |effects| {

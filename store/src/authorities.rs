@@ -1,5 +1,5 @@
 //! The authorities that can sign the certificate of a store. Only their names, keys and constraints are
-//! kept. For the list of a system, that is less than a third of its file.
+//! kept. The file with the list of a system has over 200 kB.
 
 use std::sync::Arc;
 
