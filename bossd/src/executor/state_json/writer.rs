@@ -68,6 +68,8 @@ impl Writer {
         let mut slot = lock(&self.shared.slot);
         slot.number += 1;
         slot.text = Some(text);
+        // Otherwise the thread would wake up only to wait for the lock.
+        drop(slot);
         self.shared.wake.notify_one();
     }
 
