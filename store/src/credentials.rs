@@ -41,6 +41,12 @@ pub(crate) struct Keys {
 }
 
 impl Credentials {
+    /// Returns the credentials if any kind of store can use them.
+    pub fn of_any_kind(text: &str) -> Option<Self> {
+        let kinds = [Kind::S3, Kind::Azure, Kind::Google, Kind::Etcd];
+        kinds.into_iter().find_map(|kind| Self::parse(text, kind).ok())
+    }
+
     pub fn parse(text: &str, kind: Kind) -> Result<Self, String> {
         let (names, secret): (&[&str], fn(Values) -> _) = match kind {
             Kind::S3 => {

@@ -8,7 +8,7 @@ use std::io::{self, ErrorKind};
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 
-use store::{Authorities, Client, Credentials, Kind, Place};
+use store::{Authorities, Client, Credentials, Place};
 
 pub use self::present::PresentStore;
 use super::tls_files::read_file;
@@ -38,7 +38,7 @@ pub(super) fn for_reload(
     PresentStore::default().check_authorities(config)?;
     let Some(text) = &files.credentials else { return Ok(files) };
     let in_use = in_use.and_then(|in_use| in_use.credentials.as_deref());
-    if let Some(found) = of_any_kind(text) {
+    if let Some(found) = Credentials::of_any_kind(text) {
         // Credentials in use that have expired must not hold up other changes.
         if in_use != Some(text) {
             expiry_warning(config, Some(&found))?;
@@ -49,7 +49,7 @@ pub(super) fn for_reload(
         return credentials(config, &files, &place).map(|_| files);
     }
     // An operator may have added a store since the start. If that is a program, it reads its own.
-    if in_use.and_then(of_any_kind).is_none() {
+    if in_use.and_then(Credentials::of_any_kind).is_none() {
         return Ok(files);
     }
     Err(format!(
@@ -57,11 +57,6 @@ pub(super) fn for_reload(
          boss-witness(7)",
         credentials_file(config).display()
     ))
-}
-
-fn of_any_kind(text: &str) -> Option<Credentials> {
-    let kinds = [Kind::S3, Kind::Azure, Kind::Google, Kind::Etcd];
-    kinds.into_iter().find_map(|kind| Credentials::parse(text, kind).ok())
 }
 
 fn credentials_file(config: &Config) -> &Path {

@@ -63,7 +63,13 @@ impl StoreAccess {
     fn credentials(&self, place: &Place) -> Result<Option<Credentials>, String> {
         let text = self.files.as_ref().map_err(Clone::clone)?.credentials.as_deref();
         let credentials = text.map(|text| Credentials::parse(text, place.kind()));
-        credentials.transpose().map_err(|why| format!("[store] credentials: {why}"))
+        credentials.transpose().map_err(|why| match text.and_then(Credentials::of_any_kind) {
+            Some(_) => format!(
+                "[store] credentials are for another kind of store: move the record there with \
+                 `bossctl member set-address`, or correct them ({why})"
+            ),
+            None => format!("[store] credentials: {why}"),
+        })
     }
 
     fn expiry(&self) -> Option<Expiry> {

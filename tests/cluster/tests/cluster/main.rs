@@ -43,6 +43,7 @@ mod network;
 mod orders;
 mod page;
 mod pair;
+mod pair_move;
 mod pair_store;
 mod pause;
 mod playground;

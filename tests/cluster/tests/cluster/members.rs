@@ -25,7 +25,7 @@ fn member(bed: &Bed, asked: usize, words: &[&str]) -> Output {
 }
 
 /// Repeats the change until it is accepted, and returns the answer.
-fn changed(bed: &Bed, asked: usize, words: &[&str]) -> String {
+pub(crate) fn changed(bed: &Bed, asked: usize, words: &[&str]) -> String {
     until(&format!("{words:?} is accepted"), || {
         let output = member(bed, asked, words);
         output.status.success().then(|| String::from_utf8(output.stdout).expect("text"))

@@ -264,6 +264,8 @@ fn the_old_authority_stays_until_the_record_is_signed_anew() {
     store.set(Mood::Away);
     assert!(reload(&bed, follower).taken);
     ca::replace(&authority, &mut io::sink()).expect("made");
+    // Each step has its own time limit.
+    bed.logged(boss.index, "was renewed");
     let log = bed.node(follower).log();
     until("that the replacement can go no further", || {
         let log = fs::read_to_string(&log).ok()?;
