@@ -36,7 +36,8 @@ fn is_possible() -> bool {
         && !has_own_linker
 }
 
-/// The list names what followers run, and then what only the boss runs. A follower gives that part back.
+/// The list names what followers run, and then what only the boss or a follower with units runs. A follower
+/// gives that part back.
 /// The assembler code that encrypts packets and renews their keys is selected by its files. Two large
 /// tables of the cryptography are needed only for handshakes.
 fn script(list: &str) -> String {

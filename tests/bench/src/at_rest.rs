@@ -8,12 +8,14 @@ mod tracer;
 use std::fs;
 use std::path::Path;
 use std::process::Command;
+use std::thread;
 use std::time::Duration;
 
 use anyhow::{Context, ensure};
 
 use crate::contender::{Boss, Contender, Service};
 use crate::field::pass;
+use crate::installed::Installed;
 
 /// A function of a program or a library.
 #[derive(Clone, Debug)]
@@ -29,14 +31,19 @@ struct Function {
 #[derive(Debug, Default)]
 struct Used {
     by_followers: Vec<usize>,
+    /// Also what a follower runs only if it has units.
     by_the_boss: Vec<usize>,
 }
 
 pub fn write_list() -> anyhow::Result<()> {
     let all = functions(&harness::bossd(), &[])?;
     let mut used = Used::default();
+    // This runs first, because it needs the most from the machine. In the list, the heartbeat is first.
+    let installed = trace_installed(&all)?;
     trace(Boss::in_realtime(Service::Four), &all, &mut used)?;
     trace(Boss::pair(Service::Four), &all, &mut used)?;
+    used.by_followers.extend(installed.by_followers);
+    used.by_the_boss.splice(..0, installed.by_the_boss);
     used.by_followers.extend((0..all.len()).filter(|function| is_loop(&all[*function].name)));
     used.by_the_boss.retain(|function| !used.by_followers.contains(function));
     let [followers, boss] =
@@ -71,6 +78,27 @@ fn trace(mut cluster: Boss, all: &[Function], used: &mut Used) -> anyhow::Result
         list.push(call.function);
     }
     Ok(())
+}
+
+/// Returns the functions that followers call under systemd. The watchdog would kill a boss that is traced.
+fn trace_installed(all: &[Function]) -> anyhow::Result<Used> {
+    let cluster = Installed::start()?;
+    let followers = cluster.followers();
+    cluster.add_unit(followers[1]);
+    pass(SETTLING);
+    let [plain, with_unit] = [0, 1].map(|number| cluster.daemon(followers[number]));
+    let processes = [plain.as_slice(), &with_unit].concat();
+    // The end of the thread ends the tracing. Before that, the hosts cannot be switched off.
+    let trace = || tracer::first_calls(&processes, all, WATCHING);
+    let calls = thread::scope(|scope| scope.spawn(trace).join()).expect("it does not panic")?;
+    cluster.judge();
+    let mut used = Used::default();
+    for call in calls {
+        let is_plain = plain.contains(&call.process);
+        let list = if is_plain { &mut used.by_followers } else { &mut used.by_the_boss };
+        list.push(call.function);
+    }
+    Ok(used)
 }
 
 /// Returns whether a function is the body of a thread that lasts. It was called before the tracer came.

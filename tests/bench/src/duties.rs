@@ -7,13 +7,16 @@ use nix::unistd::Pid;
 use crate::contender::{Boss, Contender, Keepalived, Service, USUAL};
 use crate::field::{Settings, pass};
 use crate::idle::megabytes;
+use crate::installed::{self, Installed};
 use crate::proc::{self, cpu_ns};
 use crate::results::Part;
 
 pub const PART: &str = "duties";
 
 /// Runs this part and returns the contenders, to be judged.
-pub fn run(settings: &Settings, part: &mut Part) -> Vec<Box<dyn Contender>> {
+pub fn run(settings: &Settings, part: &mut Part) -> anyhow::Result<Vec<Box<dyn Contender>>> {
+    // First, because hosts that boot would disturb the others.
+    let booted = settings.has(installed::FAMILY).then(Installed::start).transpose()?;
     let mut all = start(settings);
     let mut watched = Vec::new();
     for contender in &mut all {
@@ -25,6 +28,12 @@ pub fn run(settings: &Settings, part: &mut Part) -> Vec<Box<dyn Contender>> {
         }
         let processes = contender.processes(acting).into_iter();
         watched.extend(processes.map(|(what, pid)| (name.clone(), what, vec![pid])));
+    }
+    if let Some(booted) = &booted {
+        part.enter(Installed::name(), Installed::configured());
+        for (role, host) in [("boss", booted.boss()), ("follower", booted.followers()[0])] {
+            watched.push((Installed::name(), role, booted.daemon(host)));
+        }
     }
     // What follows from the start is over long before the end.
     let count = |pids: &[Pid]| (boot_ns(), cpu_ns(pids), proc::wake_ups(pids));
@@ -39,7 +48,10 @@ pub fn run(settings: &Settings, part: &mut Part) -> Vec<Box<dyn Contender>> {
         part.add(name, &wake_ups(what), woken * 1e9 / elapsed_ns);
         part.add(name, &memory(what), megabytes(pids));
     }
-    all
+    if let Some(booted) = &booted {
+        booted.judge();
+    }
+    Ok(all)
 }
 
 fn start(settings: &Settings) -> Vec<Box<dyn Contender>> {

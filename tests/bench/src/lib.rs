@@ -13,6 +13,7 @@ pub mod failover;
 pub mod field;
 pub mod http;
 pub mod idle;
+pub mod installed;
 pub mod instances;
 pub mod needs;
 pub mod observers;

@@ -9,7 +9,9 @@ use anyhow::bail;
 use bench::contender::Contender;
 use bench::field::Settings;
 use bench::results::{Part, Results};
-use bench::{client, duties, failover, http, idle, instances, needs, observers, table, unwanted};
+use bench::{
+    client, duties, failover, http, idle, installed, instances, needs, observers, table, unwanted,
+};
 use clap::Parser;
 
 /// Compares the cost of boss with that of keepalived and etcd. Needs root, a release build, and a
@@ -21,7 +23,7 @@ struct Arguments {
     /// instances, observers, unwanted. The others keep their figures.
     #[arg(long, value_delimiter = ',', value_parser = PARTS, default_values = PARTS)]
     only: Vec<String>,
-    /// Which contenders take part: boss, boss-fast, keepalived, etcd.
+    /// Which contenders take part: boss, boss-fast, boss-installed, keepalived, etcd.
     #[arg(long, value_delimiter = ',', value_parser = FAMILIES, default_values = FAMILIES)]
     contenders: Vec<String>,
     /// How often each fault is inflicted.
@@ -65,7 +67,10 @@ fn main() -> anyhow::Result<ExitCode> {
         return Ok(ExitCode::SUCCESS);
     }
     let settings = settings(&arguments);
-    let missing = needs::missing(&settings);
+    let mut missing = needs::missing(&settings);
+    if arguments.only.iter().any(|part| part == duties::PART) {
+        missing.extend(needs::missing_to_boot(&settings));
+    }
     if !missing.is_empty() {
         bail!("missing: {}", missing.join("; "));
     }
@@ -130,7 +135,7 @@ fn measure(arguments: &Arguments, settings: &Settings, results: Results) -> anyh
         judge(client::run(settings, &mut part, |part| kept.keep(client::PART, part.clone()))?);
     }
     if let Some(mut part) = begin(duties::PART) {
-        let all = duties::run(settings, &mut part);
+        let all = duties::run(settings, &mut part)?;
         kept.keep(duties::PART, part)?;
         judge(all);
     }
@@ -226,4 +231,4 @@ const PARTS: [&str; 11] = [
     "observers",
     "unwanted",
 ];
-const FAMILIES: [&str; 4] = ["boss", "boss-fast", "keepalived", "etcd"];
+const FAMILIES: [&str; 5] = ["boss", "boss-fast", installed::FAMILY, "keepalived", "etcd"];

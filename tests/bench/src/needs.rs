@@ -6,6 +6,7 @@ use nix::unistd::geteuid;
 
 use crate::contender::{ETCD, ETCDCTL, KEEPALIVED};
 use crate::field::Settings;
+use crate::installed::FAMILY;
 
 /// Returns a sentence for each missing requirement.
 pub fn missing(settings: &Settings) -> Vec<String> {
@@ -32,6 +33,12 @@ pub fn missing(settings: &Settings) -> Vec<String> {
         }
     }
     missing
+}
+
+/// Returns why no host with the package can be booted, if one is wanted.
+pub fn missing_to_boot(settings: &Settings) -> Option<String> {
+    let why = settings.has(FAMILY).then(systemd::obstacle)?.err()?;
+    Some(format!("{why}; or --contenders without {FAMILY}"))
 }
 
 const PATH: [&str; 4] = ["/usr/sbin", "/usr/bin", "/sbin", "/bin"];

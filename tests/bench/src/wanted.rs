@@ -2,6 +2,7 @@
 //! are left out.
 
 use crate::contender::{FOUR, Fault, ONE};
+use crate::installed::Installed;
 use crate::results::{Part, Results};
 use crate::{client, duties, failover, http, idle, observers, unwanted};
 
@@ -66,7 +67,8 @@ pub fn judge(results: &Results) -> Vec<Verdict> {
     let four = format!("{LAN}{FOUR}");
     let worker = "boss lan, 4 addresses, 4 checks: memory of the worker";
     limit(duties::PART, &four, &duties::memory("worker"), 3.0, worker, " MB");
-    for name in [four, format!("{LAN}, realtime{FOUR}"), format!("boss pair, realtime{FOUR}")] {
+    let [realtime, pair] = [LAN, "boss pair"].map(|name| format!("{name}, realtime{FOUR}"));
+    for name in [four, realtime, pair, Installed::name()] {
         for role in ["boss", "follower"] {
             let title = format!("{name}: memory of a {role}");
             limit(duties::PART, &name, &duties::memory(role), 6.0, &title, " MB");

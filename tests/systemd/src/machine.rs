@@ -103,6 +103,11 @@ impl Machine {
         PathBuf::from(format!("/proc/{}/root{path}", self.leader()))
     }
 
+    /// Returns the outside process ids of all its processes.
+    pub fn processes(&self) -> Vec<Pid> {
+        processes(&self.space)
+    }
+
     /// Returns the outside process id of a process with the id `pid` on the machine.
     pub fn outside(&self, pid: &str) -> String {
         let inside = |outside: &Pid| {
@@ -110,8 +115,7 @@ impl Machine {
             let ids = status.lines().find_map(|line| line.strip_prefix("NSpid:"));
             ids.and_then(|ids| ids.split_whitespace().next_back()).map(str::to_owned)
         };
-        let found =
-            processes(&self.space).into_iter().find(|it| inside(it).as_deref() == Some(pid));
+        let found = self.processes().into_iter().find(|it| inside(it).as_deref() == Some(pid));
         found.unwrap_or_else(|| panic!("{}: there is no process {pid}", self.name)).to_string()
     }
 

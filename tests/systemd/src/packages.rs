@@ -45,11 +45,12 @@ fn one(directory: &Path, kind: &str, part: &str) -> Option<PathBuf> {
     paths.find(|path| path.extension().is_some_and(|extension| extension == kind))
 }
 
-/// Returns the target directory of this test.
+/// Returns the target directory of this test or program.
 pub(crate) fn target() -> PathBuf {
-    // TARGET/PROFILE/deps/TEST
+    // TARGET/PROFILE/deps/TEST, or TARGET/PROFILE/PROGRAM
     let own = std::env::current_exe().expect("a test knows its own path");
-    own.ancestors().nth(3).unwrap_or_else(|| Path::new("/")).to_owned()
+    let is_test = own.parent().is_some_and(|directory| directory.ends_with("deps"));
+    own.ancestors().nth(if is_test { 3 } else { 2 }).unwrap_or_else(|| Path::new("/")).to_owned()
 }
 
 /// The directory and the names used by tests/systemd/later-package and tests/systemd/older-package.

@@ -94,6 +94,8 @@ fn attach(process: Pid) -> anyhow::Result<()> {
 /// Lets madvise(2) do nothing in this process. bossd would give back the pages with the breakpoints.
 fn keep_pages(process: Pid) -> anyhow::Result<()> {
     let (start, library) = mapped(process, |path| path.ends_with("libc.so.6"))?;
+    // A booted host has its own files.
+    let library = PathBuf::from(format!("/proc/{process}/root{}", library.display()));
     let all = functions(&library, &["--dynamic", "--without-symbol-versions"])?;
     let madvise = all.iter().find(|function| function.name == "madvise").context("madvise")?;
     Ok(memory(process)?.write_all_at(&RETURN_ZERO, start + madvise.address)?)

@@ -347,7 +347,7 @@ impl Contender for Boss {
 }
 
 /// Returns the sections of the configuration for a service.
-fn sections(service: Service) -> String {
+pub(crate) fn sections(service: Service) -> String {
     let addresses: Vec<_> = service.addresses().iter().map(|ip| format!("\"{ip}\"")).collect();
     if addresses.is_empty() {
         return String::new();
@@ -363,7 +363,7 @@ fn sections(service: Service) -> String {
 
 const ELECTOR: &str = "--elector";
 /// The directory of the checked files, in that of a node.
-const HEALTH: &str = "health";
+pub(crate) const HEALTH: &str = "health";
 /// The text that bossd logs when a demote failed.
 const FAILED_DEMOTE: &str = "on-fence-failure follows";
 const LOG_LINES: usize = 400;

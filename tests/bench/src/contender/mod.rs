@@ -15,6 +15,7 @@ use network::{Bounds, Lan};
 
 pub use bare::Bare;
 pub use boss::Boss;
+pub(crate) use boss::{HEALTH, sections};
 pub use etcd::{CLIENT as ETCDCTL, Etcd, PROGRAM as ETCD, Timing as EtcdTiming};
 pub use keepalived::{Keepalived, PROGRAM as KEEPALIVED, TOP, USUAL};
 pub use service::{FOUR, ONE, Service};

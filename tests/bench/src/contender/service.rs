@@ -31,7 +31,7 @@ impl Service {
     }
 
     /// Describes the service for the results.
-    pub(super) fn configured(self) -> &'static str {
+    pub(crate) fn configured(self) -> &'static str {
         match self {
             Self::None => "",
             Self::One => ", one address, a check of a file",
