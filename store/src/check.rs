@@ -284,11 +284,8 @@ fn judge(
     if winners.len() > 1 {
         return Err(Unfit::SeveralWinners(winners.len()));
     }
-    // One of several hosts may refuse. As with one that is down, the race of the other writers counts.
-    let has_loser = results.iter().any(|it| matches!(it, Ok(Swap::Changed)));
-    if !has_loser
-        && let Some(Err(Failure::Refused(why))) =
-            results.iter().find(|it| matches!(it, Err(Failure::Refused(_))))
+    if let Some(Err(Failure::Refused(why))) =
+        results.iter().find(|it| matches!(it, Err(Failure::Refused(_))))
     {
         return Err(Unfit::NoAnswer(why.clone()));
     }

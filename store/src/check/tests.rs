@@ -170,17 +170,3 @@ fn a_writer_without_an_answer_may_have_won() {
     assert_eq!(race(&[done(), unknown()], "old", b"before"), Err(Unfit::Forgets));
     assert_eq!(race(&[unknown(), unknown()], "new", b"another"), Err(Unfit::Disturbed));
 }
-
-#[test]
-fn a_race_with_refusals_counts_only_if_writers_have_met() {
-    let texts = [b"a".to_vec(), b"b".to_vec(), b"c".to_vec()];
-    let (won, refused) =
-        (|| Ok(Swap::Done("2".to_owned())), || Err(Failure::Refused("403".into())));
-    let judged = |second| {
-        let object = Object { tag: "2".to_owned(), bytes: texts[0].clone() };
-        judge("1", &texts, &[won(), second, refused()], Some(object))
-    };
-    assert_eq!(judged(Ok(Swap::Changed)), Ok(Some("2".to_owned())));
-    assert_eq!(judged(refused()), Err(Unfit::NoAnswer("403".to_owned())));
-    assert_eq!(judged(won()), Err(Unfit::SeveralWinners(2)));
-}

@@ -212,17 +212,6 @@ async fn a_redirect_is_refused_and_no_secret_is_shown() {
 }
 
 #[tokio::test]
-async fn a_host_that_refuses_does_not_end_the_check_of_one_that_works() {
-    let [good, bad] = [(); 2].map(|()| Server::start(None));
-    bad.state().faults.extend(vec![Fault::Says(answer(403, "", "")); 2_000]);
-    let client = good.client();
-    client.set_addresses(vec![good.address, bad.address]);
-    let figures = LocalSet::new().run_until(check(Rc::new(client))).await.unwrap();
-    assert!(figures.racers > 16, "{figures:?}");
-    assert!(bad.state().requests.iter().any(|head| head.starts_with("PUT")));
-}
-
-#[tokio::test]
 async fn the_check_tells_a_good_store_from_one_that_ignores_conditions() {
     let server = Server::start(None);
     let figures = LocalSet::new().run_until(check(Rc::new(server.client()))).await.unwrap();
