@@ -209,3 +209,19 @@ fn with_next_votes(state: &ClusterState) -> ClusterState {
     let members = Members::new(members).unwrap_or_else(|_| state.members.clone());
     ClusterState { members, ..state.clone() }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::disks_warn;
+    use crate::{Broken, Tell, faults_of, run};
+
+    /// K2 is too rare to be required of each run of a few hundred worlds.
+    #[test]
+    fn some_boss_spares_its_full_disk() {
+        let applies = |seed| {
+            let summary = run(seed, faults_of(seed), Broken::Nothing, Tell::Nothing).summary;
+            !summary.to_string().split_once(" K2 ").expect("it is counted").1.starts_with("0/")
+        };
+        assert!((1..10_000).filter(|seed| disks_warn(*seed)).any(applies));
+    }
+}
