@@ -65,8 +65,8 @@ impl StoreAccess {
         let credentials = text.map(|text| Credentials::parse(text, place.kind()));
         credentials.transpose().map_err(|why| match text.and_then(Credentials::of_any_kind) {
             Some(_) => format!(
-                "[store] credentials are for another kind of store: move the record there with \
-                 `bossctl member set-address`, or correct them ({why})"
+                "[store] credentials: {why}. If they are for another kind of store, move the record \
+                 there with `bossctl member set-address`"
             ),
             None => format!("[store] credentials: {why}"),
         })
