@@ -16,6 +16,7 @@ use anyhow::{Context, ensure};
 use crate::contender::{Boss, Contender, Service};
 use crate::field::pass;
 use crate::installed::Installed;
+use crate::proc::running;
 
 /// A function of a program or a library.
 #[derive(Clone, Debug)]
@@ -89,7 +90,12 @@ fn trace_installed(all: &[Function]) -> anyhow::Result<Used> {
     let [plain, with_unit] = [0, 1].map(|number| cluster.daemon(followers[number]));
     let processes = [plain.as_slice(), &with_unit].concat();
     // The end of the thread ends the tracing. Before that, the hosts cannot be switched off.
-    let trace = || tracer::first_calls(&processes, all, WATCHING);
+    let trace = || {
+        let calls = tracer::first_calls(&processes, all, WATCHING)?;
+        let left = running(processes.iter().copied(), "bossd");
+        ensure!(left == processes, "a server has ended while it was traced");
+        Ok(calls)
+    };
     let calls = thread::scope(|scope| scope.spawn(trace).join()).expect("it does not panic")?;
     cluster.judge();
     let mut used = Used::default();

@@ -13,8 +13,12 @@ use crate::results::Part;
 
 pub const PART: &str = "duties";
 
-/// Runs this part and returns the contenders, to be judged.
-pub fn run(settings: &Settings, part: &mut Part) -> anyhow::Result<Vec<Box<dyn Contender>>> {
+/// Runs this part, has `keep` save it, and returns the contenders, to be judged.
+pub fn run(
+    settings: &Settings,
+    part: &mut Part,
+    keep: impl FnOnce(&Part) -> anyhow::Result<()>,
+) -> anyhow::Result<Vec<Box<dyn Contender>>> {
     // First, because hosts that boot would disturb the others.
     let booted = settings.has(installed::FAMILY).then(Installed::start).transpose()?;
     let mut all = start(settings);
@@ -48,6 +52,7 @@ pub fn run(settings: &Settings, part: &mut Part) -> anyhow::Result<Vec<Box<dyn C
         part.add(name, &wake_ups(what), woken * 1e9 / elapsed_ns);
         part.add(name, &memory(what), megabytes(pids));
     }
+    keep(part)?;
     if let Some(booted) = &booted {
         booted.judge();
     }

@@ -44,9 +44,9 @@ impl Installed {
     /// Describes the configuration for the results.
     pub fn configured() -> String {
         format!(
-            "the package with its defaults on three hosts in systemd-nspawn, with the bossd of this \
-             build, one hook that writes down its calls{}. A container may grant neither realtime \
-             priority nor locked memory",
+            "the package on three hosts in systemd-nspawn, with the bossd of this \
+             build, `hold-off = \"1s\"`, one hook that writes down its calls{}. A container may grant \
+             neither realtime priority nor locked memory",
             Service::Four.configured()
         )
     }

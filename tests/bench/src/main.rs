@@ -135,9 +135,7 @@ fn measure(arguments: &Arguments, settings: &Settings, results: Results) -> anyh
         judge(client::run(settings, &mut part, |part| kept.keep(client::PART, part.clone()))?);
     }
     if let Some(mut part) = begin(duties::PART) {
-        let all = duties::run(settings, &mut part)?;
-        kept.keep(duties::PART, part)?;
-        judge(all);
+        judge(duties::run(settings, &mut part, |part| kept.keep(duties::PART, part.clone()))?);
     }
     if let Some(mut part) = begin(http::PART) {
         let all = http::run(settings, &mut part);
@@ -187,7 +185,7 @@ impl Kept {
 }
 
 /// Removes the network namespaces after a panic or a signal, as processes would keep running in
-/// them. The next run removes directories that are left.
+/// them. The next run removes what is left: directories, and the mounts and control groups of booted hosts.
 fn take_down_at_the_end() {
     let tell = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |info| {
