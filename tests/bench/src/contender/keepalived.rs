@@ -119,6 +119,12 @@ impl Keepalived {
         fs::write(self.daemons.at(host).join(ILL), text).expect("our own directory");
     }
 
+    /// Returns whether the last state in the log of a host is BACKUP.
+    fn logs_backup(&self, host: usize) -> bool {
+        let log = fs::read_to_string(self.daemons.at(host).join("log")).unwrap_or_default();
+        log.rsplit_once("Entering ").is_some_and(|(_, state)| state.starts_with("BACKUP"))
+    }
+
     /// Returns the main process and the VRRP process.
     fn pids(&self, host: usize) -> (Option<Pid>, Option<Pid>) {
         let all = self.daemons.running(host, "keepalived");
@@ -151,7 +157,10 @@ impl Contender for Keepalived {
             let lines = self.lines();
             let event = |host: usize| {
                 let line = last_event(&lines, host).filter(|it| it.at_ns > self.started[host])?;
-                Some(line.event.as_str())
+                // keepalived does not wait for an action. If it was master only for a moment, the two
+                // actions can run in the wrong order.
+                let is_late = line.event == "promote" && self.logs_backup(host);
+                Some(if is_late { "follow" } else { line.event.as_str() })
             };
             let events: Vec<_> = (0..HOSTS).map(event).collect();
             let master = events.iter().position(|event| *event == Some("promote"))?;
