@@ -81,7 +81,7 @@ fn trace(mut cluster: Boss, all: &[Function], used: &mut Used) -> anyhow::Result
     Ok(())
 }
 
-/// Returns the functions that followers call under systemd. The watchdog would kill a boss that is traced.
+/// Returns the functions that followers call under systemd. The watchdog could kill a boss that is traced.
 fn trace_installed(all: &[Function]) -> anyhow::Result<Used> {
     let cluster = Installed::start()?;
     let followers = cluster.followers();

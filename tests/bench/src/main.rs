@@ -23,8 +23,9 @@ struct Arguments {
     /// instances, observers, unwanted. The others keep their figures.
     #[arg(long, value_delimiter = ',', value_parser = PARTS, default_values = PARTS)]
     only: Vec<String>,
-    /// Which contenders take part: boss, boss-fast, boss-installed, keepalived, etcd.
-    #[arg(long, value_delimiter = ',', value_parser = FAMILIES, default_values = FAMILIES)]
+    /// Which contenders take part: boss, boss-fast, keepalived, etcd, and boss-installed, which needs
+    /// the packages that tests/run builds.
+    #[arg(long, value_delimiter = ',', value_parser = FAMILIES, default_values = USUAL_FAMILIES)]
     contenders: Vec<String>,
     /// How often each fault is inflicted.
     #[arg(long, default_value_t = 10)]
@@ -229,4 +230,5 @@ const PARTS: [&str; 11] = [
     "observers",
     "unwanted",
 ];
+const USUAL_FAMILIES: [&str; 4] = ["boss", "boss-fast", "keepalived", "etcd"];
 const FAMILIES: [&str; 5] = ["boss", "boss-fast", installed::FAMILY, "keepalived", "etcd"];

@@ -27,7 +27,7 @@ fn move_from(old: &StoreServer, bed: &mut Bed) -> StoreServer {
     new
 }
 
-/// The boss has stayed, and the other server can take over as soon as the status says so.
+/// The status becomes SAFE with the same boss. Once the record is free, the other server can take over.
 fn fails_over_when_safe(bed: &mut Bed, boss: &Acting) {
     all_say(bed, "SAFE", |status| status.posture.level == Level::Safe);
     assert_eq!(&ready(bed), boss);
