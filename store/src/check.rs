@@ -39,6 +39,20 @@ pub struct Figures {
     pub racers: usize,
 }
 
+impl Figures {
+    /// Returns a warning if the races were easy. That is no reason for a refusal: good stores that take
+    /// one write a second answer all other writers with 429.
+    pub fn few_racers(&self) -> Option<String> {
+        (self.racers < WRITERS / 2).then(|| {
+            format!(
+                "only {} of {WRITERS} writers got a clear answer on average, so the race shows less: \
+                 does the store limit connections or writes?",
+                self.racers
+            )
+        })
+    }
+}
+
 /// Why a store cannot be used.
 #[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
 pub enum Unfit {
@@ -98,8 +112,7 @@ impl Unfit {
 /// Checks a store. This takes some seconds, and up to a minute if the store accepts one write a
 /// second. Must be called in a [`LocalSet`](tokio::task::LocalSet).
 pub async fn check<S: Store + 'static>(store: Rc<S>) -> Result<Figures, Unfit> {
-    let mut check =
-        Check { store, texts: Texts::new(), times: Vec::new(), racers: Vec::new(), mute: 0 };
+    let mut check = Check { store, texts: Texts::new(), times: Vec::new(), racers: Vec::new() };
     let first = check.begin().await?;
     check.must_refuse(None).await?;
     let tag = check.write_often(first.clone()).await?;
@@ -114,8 +127,15 @@ struct Check<S> {
     times: Vec<Duration>,
     /// For each race, the number of clear answers.
     racers: Vec<usize>,
-    /// How many races in a row had neither a clear answer nor a winner.
-    mute: usize,
+}
+
+/// How a race has ended.
+#[derive(PartialEq, Eq, Debug)]
+struct Race {
+    /// The tag of the object after it.
+    tag: String,
+    /// Why no writer knows that it has won. Such a race shows nothing: all writes may have landed.
+    unconfirmed: Option<String>,
 }
 
 impl<S: Store + 'static> Check<S> {
@@ -176,20 +196,26 @@ impl<S: Store + 'static> Check<S> {
         })
     }
 
-    /// Writes with a condition that is not met.
+    /// Writes with a condition that is not met, and reads whether the refusal is true.
     async fn must_refuse(&mut self, expected: Option<&str>) -> Result<(), Unfit> {
         let bytes = self.texts.fresh();
         let mut last = String::new();
         for _ in 0..TRIES {
             match self.store.swap(expected, &bytes).await {
-                Ok(Swap::Changed) => return Ok(()),
                 Ok(Swap::Done(_)) => return Err(Unfit::IgnoresCondition),
                 Err(Failure::Refused(why)) => return Err(Unfit::NoAnswer(why)),
+                _ if self.holds(&bytes).await? => return Err(Unfit::IgnoresCondition),
+                Ok(Swap::Changed) => return Ok(()),
                 Err(Failure::Unknown(why)) => last = why,
             }
             sleep(PAUSE).await;
         }
         Err(Unfit::NoAnswer(last))
+    }
+
+    /// Returns whether the object has this content.
+    async fn holds(&self, bytes: &[u8]) -> Result<bool, Unfit> {
+        Ok(self.read().await?.is_some_and(|object| object.bytes == bytes))
     }
 
     async fn read(&self) -> Result<Option<Object>, Unfit> {
@@ -206,21 +232,29 @@ impl<S: Store + 'static> Check<S> {
 
     async fn race_often(&mut self, mut tag: String) -> Result<(), Unfit> {
         self.open_connections().await;
-        let mut won = 0;
+        let (mut won, mut in_vain) = (0, 0);
         for _ in 0..MOST_RACES {
-            match self.race(&tag).await? {
-                Some(next) => {
-                    tag = next;
-                    won += 1;
+            let race = self.race(&tag).await?;
+            tag = race.tag;
+            if let Some(why) = race.unconfirmed {
+                in_vain += 1;
+                // Each of the remaining races could take as long as a request may.
+                if in_vain == TRIES {
+                    return Err(Unfit::NoAnswer(format!(
+                        "it confirmed none of {WRITERS} writes in {TRIES} races in a row ({why}). \
+                         Is it overloaded, or does a proxy or a program repeat writes?"
+                    )));
                 }
-                None => sleep(PAUSE).await,
+                sleep(PAUSE).await;
+            } else {
+                (won, in_vain) = (won + 1, 0);
             }
             if won == RACES {
                 return Ok(());
             }
         }
         Err(Unfit::NoAnswer(format!(
-            "it took no write in {} of {MOST_RACES} races of {WRITERS} writers. Try again when it \
+            "it confirmed no write in {} of {MOST_RACES} races of {WRITERS} writers. Try again when it \
              has less to do",
             MOST_RACES - won
         )))
@@ -236,9 +270,8 @@ impl<S: Store + 'static> Check<S> {
         }
     }
 
-    /// Lets all writers write at once with the same tag. Returns the new tag, or `None` if no write
-    /// was accepted.
-    async fn race(&mut self, tag: &str) -> Result<Option<String>, Unfit> {
+    /// Lets all writers write at once with the same tag.
+    async fn race(&mut self, tag: &str) -> Result<Race, Unfit> {
         let texts: Vec<Vec<u8>> = (0..WRITERS).map(|_| self.texts.fresh()).collect();
         let write = |bytes: Vec<u8>| {
             let (store, tag) = (Rc::clone(&self.store), tag.to_owned());
@@ -250,17 +283,7 @@ impl<S: Store + 'static> Check<S> {
             results.push(writer.await.expect("a writer does not panic"));
         }
         self.racers.push(results.iter().flatten().count());
-        let next = judge(tag, &texts, &results, self.read().await?)?;
-        let is_mute = next.is_none() && results.iter().all(Result::is_err);
-        self.mute = if is_mute { self.mute + 1 } else { 0 };
-        match results.pop() {
-            // Each of the remaining races could take as long as a request may.
-            Some(Err(why)) if self.mute == TRIES => Err(Unfit::NoAnswer(format!(
-                "none of {WRITERS} writers got a clear answer in {TRIES} races in a row ({why}). Try \
-                 again when it has less to do"
-            ))),
-            _ => Ok(next),
-        }
+        judge(tag, &texts, &results, self.read().await?)
     }
 
     fn figures(mut self) -> Figures {
@@ -278,7 +301,7 @@ fn judge(
     texts: &[Vec<u8>],
     results: &[Result<Swap, Failure>],
     object: Option<Object>,
-) -> Result<Option<String>, Unfit> {
+) -> Result<Race, Unfit> {
     let winners: Vec<usize> =
         (0..results.len()).filter(|it| matches!(results[*it], Ok(Swap::Done(_)))).collect();
     if winners.len() > 1 {
@@ -293,11 +316,20 @@ fn judge(
     let written = texts.iter().position(|text| *text == object.bytes);
     match (winners.first(), written) {
         (Some(winner), Some(written)) if *winner != written => Err(Unfit::SeveralWinners(2)),
-        (_, Some(_)) => Ok(Some(object.tag)),
-        (None, None) if object.tag == tag => Ok(None),
+        (Some(_), Some(_)) => Ok(Race { tag: object.tag, unconfirmed: None }),
+        (None, Some(written)) => Ok(unconfirmed(object.tag, results[written].as_ref().err())),
+        (None, None) if object.tag == tag => {
+            Ok(unconfirmed(object.tag, results.iter().find_map(|it| it.as_ref().err())))
+        }
         (Some(_), None) if object.tag == tag => Err(Unfit::Forgets),
         (_, None) => Err(Unfit::Disturbed),
     }
+}
+
+fn unconfirmed(tag: String, failure: Option<&Failure>) -> Race {
+    let why = failure
+        .map_or_else(|| "it says that the object has changed".to_owned(), Failure::to_string);
+    Race { tag, unconfirmed: Some(why) }
 }
 
 fn no_answer(failure: Failure) -> Unfit {

@@ -248,6 +248,8 @@ kinds! {
     STORE_BACK = "1ccf41e602e54eafaefd3aef9082ba88";
     /// The credentials for the store expire soon, or have expired.
     STORE_CREDENTIALS_END = "069efcd8eb214cd3b055d820ee948696";
+    /// A check of the store has shown little or nothing.
+    STORE_CHECK_WEAK = "8af3580a3a254679a17130f2ae507c06";
     /// The store cannot be a witness.
     STORE_UNFIT = "c6f9774f0a6348e39956c4a630c9f650";
     /// The store has lost a promise or a write.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use election::{Profile, Span, Timing};
 use store::Kind;
-use store::check::{Figures, WRITERS};
+use store::check::Figures;
 
 use super::requests::Findings;
 use super::subject::CheckedStore;
@@ -67,15 +67,8 @@ impl CheckedStore {
             "can be a witness",
             &format!("{yes}: of 32 writers at the same time one won, 20 times"),
         );
-        if figures.racers < WRITERS / 2 {
-            let racers = figures.racers;
-            line(
-                "warning",
-                &format!(
-                    "only {racers} of them got a clear answer on average, so the race shows less: does \
-                     the store limit connections or writes?"
-                ),
-            );
+        if let Some(warning) = figures.few_racers() {
+            line("warning", &warning);
         }
         let (typical, longest) = (span(figures.typical), span(figures.longest));
         line("answers", &format!("{typical} typically, {longest} at most"));
@@ -158,7 +151,7 @@ mod tests {
             (Some("run:/bin/sh old"), None, Some("the cluster uses run:/bin/sh old instead")),
         ] {
             subject.in_use = in_use.map(str::to_owned);
-            let figures = Figures { typical: time, longest: time, racers: WRITERS };
+            let figures = Figures { typical: time, longest: time, racers: 32 };
             let report = subject.report(&Findings { used_by: used_by.map(str::to_owned), figures });
             assert_eq!(report.contains("warning"), warning.is_some(), "{report}");
             assert!(report.contains(warning.unwrap_or_default()), "{report}");
@@ -176,7 +169,7 @@ mod tests {
             let figures = Figures { typical, longest: Duration::from_millis(1_400), racers: 5 };
             let findings = Findings { used_by: None, figures };
             let report = subject.report(&findings);
-            assert!(report.contains("only 5 of them"), "{report}");
+            assert!(report.contains("only 5 of 32 writers"), "{report}");
             assert_eq!(subject.exit_status(&findings), status, "{report}");
             assert!(report.contains(verdict) && report.contains("lease = \"3s\""), "{report}");
         }

@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use tokio::task::{LocalSet, yield_now};
 
-use super::{Unfit, check, judge};
+use super::{Race, Unfit, check, judge};
 use crate::{Failure, Object, Store, Swap};
 
 #[derive(Clone, Copy, PartialEq)]
@@ -28,8 +28,12 @@ enum Fault {
     SaysNo,
     /// Answers no write from the third race on.
     Chokes,
-    /// Answers no write of a race, but takes one in all races but one.
+    /// Takes all writes of a race, and answers none.
     Mumbles,
+    /// Like a program that writes first, and then compares the version.
+    ComparesLate,
+    /// Keeps its word, but every fourth confirmation of a race is lost.
+    LosesAnswers,
 }
 
 struct Memory {
@@ -63,18 +67,16 @@ impl Store for Memory {
         }
         if self.fault == Fault::Mumbles && self.writes.get() > 10 && expected != Some("1") {
             self.writes.set(self.writes.get() + 1);
-            let race = (self.writes.get() - 12) / 32;
-            if race != 7 {
-                let tag = format!("race {race}");
-                self.object.replace(Some(Object { tag, bytes: bytes.to_vec() }));
-            }
+            let tag = self.writes.get().to_string();
+            self.object.replace(Some(Object { tag, bytes: bytes.to_vec() }));
             return Err(Failure::Unknown("504".to_owned()));
         }
         let fits = self.object.borrow().as_ref().map(|it| it.tag.as_str()) == expected;
         if self.fault == Fault::Races {
             yield_now().await;
         }
-        if self.fault == Fault::SaysNo || (!fits && self.fault != Fault::IgnoresCondition) {
+        let always_writes = matches!(self.fault, Fault::IgnoresCondition | Fault::ComparesLate);
+        if self.fault == Fault::SaysNo || !(fits || always_writes) {
             return Ok(Swap::Changed);
         }
         self.writes.set(self.writes.get() + 1);
@@ -85,7 +87,14 @@ impl Store for Memory {
         if self.fault == Fault::IsShared && self.writes.get() == 3 {
             self.object.replace(Some(Object { tag: "other".to_owned(), bytes: Vec::new() }));
         }
-        Ok(Swap::Done(tag))
+        let writes = self.writes.get();
+        match self.fault {
+            Fault::ComparesLate if !fits => Ok(Swap::Changed),
+            Fault::LosesAnswers if writes > 11 && writes.is_multiple_of(4) => {
+                Err(Failure::Unknown("504".to_owned()))
+            }
+            _ => Ok(Swap::Done(tag)),
+        }
     }
 }
 
@@ -105,6 +114,7 @@ async fn a_store_that_keeps_its_word_is_fit() {
 async fn a_store_that_breaks_its_word_is_refused_with_the_reason() {
     for (fault, unfit) in [
         (Fault::IgnoresCondition, Unfit::IgnoresCondition),
+        (Fault::ComparesLate, Unfit::IgnoresCondition),
         (Fault::Races, Unfit::SeveralWinners(32)),
         (Fault::Forgets, Unfit::Forgets),
         (Fault::RenamesTags, Unfit::RenamesTags),
@@ -130,7 +140,20 @@ async fn the_races_end_early_with_the_reason_if_no_writer_gets_an_answer() {
     let text = unfit.to_string();
     assert!(text.contains("in 5 races") && text.contains("no answer for 5 s"), "{text}");
     assert!(!unfit.is_proven());
-    assert_eq!(check_with(Fault::Mumbles).await, None, "races with a winner count");
+}
+
+#[tokio::test]
+async fn a_store_does_not_pass_if_it_hides_who_has_won() {
+    let unfit = check_with(Fault::Mumbles).await.expect("it took all writes of each race");
+    assert!(!unfit.is_proven() && unfit.to_string().contains("504"), "{unfit}");
+}
+
+#[tokio::test]
+async fn a_race_without_a_confirmed_winner_is_repeated() {
+    let fault = Fault::LosesAnswers;
+    let memory = Rc::new(Memory { fault, object: RefCell::default(), writes: Cell::default() });
+    LocalSet::new().run_until(check(Rc::clone(&memory))).await.expect("it keeps its word");
+    assert_eq!(memory.writes.get(), 11 + 20 + 7, "before the races, confirmed, and lost");
 }
 
 #[tokio::test]
@@ -149,11 +172,7 @@ async fn another_writer_is_no_fault_of_the_store() {
 }
 
 /// The result of a race between two writers that both expected the tag `old`.
-fn race(
-    results: &[Result<Swap, Failure>; 2],
-    tag: &str,
-    bytes: &[u8],
-) -> Result<Option<String>, Unfit> {
+fn race(results: &[Result<Swap, Failure>; 2], tag: &str, bytes: &[u8]) -> Result<Race, Unfit> {
     let object = Object { tag: tag.to_owned(), bytes: bytes.to_vec() };
     judge("old", &[b"a".to_vec(), b"b".to_vec()], results, Some(object))
 }
@@ -162,9 +181,14 @@ fn race(
 fn a_writer_without_an_answer_may_have_won() {
     let unknown = || Err(Failure::Unknown("503".to_owned()));
     let done = || Ok(Swap::Done("new".to_owned()));
-    assert_eq!(race(&[unknown(), Ok(Swap::Changed)], "new", b"a"), Ok(Some("new".to_owned())));
-    assert_eq!(race(&[unknown(), unknown()], "old", b"before"), Ok(None));
-    assert_eq!(race(&[done(), unknown()], "new", b"a"), Ok(Some("new".to_owned())));
+    let ended = |tag: &str, why: Option<&str>| {
+        Ok(Race { tag: tag.to_owned(), unconfirmed: why.map(str::to_owned) })
+    };
+    assert_eq!(race(&[unknown(), Ok(Swap::Changed)], "new", b"a"), ended("new", Some("503")));
+    let changed = Some("it says that the object has changed");
+    assert_eq!(race(&[unknown(), Ok(Swap::Changed)], "new", b"b"), ended("new", changed));
+    assert_eq!(race(&[unknown(), unknown()], "old", b"before"), ended("old", Some("503")));
+    assert_eq!(race(&[done(), unknown()], "new", b"a"), ended("new", None));
     // The second one has replaced what the first one wrote, with the same condition.
     assert_eq!(race(&[done(), unknown()], "new", b"b"), Err(Unfit::SeveralWinners(2)));
     assert_eq!(race(&[done(), unknown()], "old", b"before"), Err(Unfit::Forgets));

@@ -13,8 +13,9 @@ use ::store::Store;
 use ::store::check::{Figures, Unfit, check};
 use election::{Moment, Span};
 use serde::{Deserialize, Serialize};
+use tracing::warn;
 
-use crate::clock;
+use crate::{clock, journal};
 
 /// In the state directory.
 pub(super) const FILE: &str = "store.json";
@@ -68,6 +69,9 @@ pub(super) async fn examine<S: Store + 'static>(
             return Err(NoVerdict::Interrupted(why));
         }
         _ => {}
+    }
+    if let Some(warning) = result.as_ref().ok().and_then(Figures::few_racers) {
+        warn!(message_id = journal::STORE_CHECK_WEAK, "in the check of the store, {warning}");
     }
     let ms = |figure: fn(&Figures) -> Duration| {
         let ms = result.as_ref().map_or(0, |figures| figure(figures).as_millis());
@@ -148,6 +152,13 @@ impl Fitness {
                         (why, LONGEST_PAUSE)
                     }
                 };
+                // Without a verdict, the status has the reason.
+                if self.is_good() {
+                    warn!(
+                        message_id = journal::STORE_CHECK_WEAK,
+                        "the weekly check has no result, so the store keeps its vote: {why}"
+                    );
+                }
                 let pause = FIRST_PAUSE.times(1 << self.failures.min(10)).min(longest);
                 (self.trouble, self.failures) = (Some(why), self.failures.saturating_add(1));
                 pause

@@ -93,6 +93,25 @@ fn a_store_that_ignores_conditions_gets_no_vote() {
 }
 
 #[test]
+fn a_weekly_check_without_a_result_is_logged_and_the_next_one_finds_the_fault() {
+    let (store, mut bed, boss) = start();
+    let follower = 1 - boss.index;
+    let file = bed.node(follower).dir.join("state/store.json");
+    let text = until("the result of the first check", || fs::read(&file).ok());
+    let mut result: serde_json::Value = serde_json::from_slice(&text).expect("JSON");
+    result["checked_s"] = 1.into();
+    fs::write(&file, result.to_string()).expect("our own file");
+    bed.node(follower).stop();
+    bed.gone(follower);
+    store.set(Mood::Refuses(503));
+    bed.start_node(follower).expect("started");
+    let logged = bed.logged(follower, "the weekly check has no result");
+    assert!(logged.contains("503"), "{logged}");
+    store.set(Mood::IgnoresConditions);
+    bed.logged(follower, "tie cannot be a witness");
+}
+
+#[test]
 fn a_deleted_record_gets_a_new_life_by_itself() {
     let (store, mut bed, boss) = start();
     let life = |bed: &Bed, index: usize| {
