@@ -92,7 +92,7 @@ pub struct Status {
     /// The virtual addresses of the node.
     #[serde(default)]
     pub addresses: Vec<VirtualAddress>,
-    /// The roles of the cluster, in the order in which they are served.
+    /// The roles of the cluster, in the order in which they are served. A removed server has none.
     #[serde(default)]
     pub roles: Vec<Role>,
     /// The latest messages of operators, newest first.

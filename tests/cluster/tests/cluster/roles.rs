@@ -356,6 +356,26 @@ fn a_task_of_a_role_ends_with_each_process_of_bossd_that_is_killed() {
 }
 
 #[test]
+fn a_removed_server_does_not_count_the_roles() {
+    let mut bed = Bed::prepare(&plan());
+    bed.start_all().expect("started");
+    let boss = bed.boss();
+    green(&mut bed, None);
+    let removed = (boss.index + 1) % bed.size();
+    let name = bed.node(removed).name.clone();
+    let (status, said) = ctl(&bed, boss.index, &["member", "remove", &name]);
+    assert_eq!(status, Some(0), "{said}");
+    let counted = bed.until("that both know of the removal", |seen| {
+        let count = |index: usize| {
+            let status = seen[index].status().filter(|status| status.member(&name).is_none())?;
+            Some(status.roles.len())
+        };
+        count(boss.index).zip(count(removed))
+    });
+    assert_eq!(counted, (2, 0));
+}
+
+#[test]
 fn a_role_that_is_removed_ends_on_its_member_while_the_boss_stays() {
     let mut bed = Bed::prepare(&plan());
     let task = Task::of(&bed);

@@ -112,9 +112,9 @@ fn attached(page: &mut Html, observers: &Observers, now_s: u64) {
     page.text(&observers.names.join(", ")).raw("</p>\n</details>\n");
 }
 
-/// Adds how many members have each role. A removed server hears from no member, so it cannot count.
+/// Adds how many members have each role.
 fn roles(page: &mut Html, status: &Status) {
-    if status.roles.is_empty() || status.member(&status.node).is_none() {
+    if status.roles.is_empty() {
         return;
     }
     page.raw("<ul class=\"roles\">\n");

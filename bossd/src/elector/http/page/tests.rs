@@ -4,9 +4,7 @@
 use std::collections::BTreeSet;
 
 use control::history::{Entry, History, MemberEvent};
-use control::model::{
-    Check, CheckState, Kind, Paused, Phase, Presence, Role, Status, TroubledObserver,
-};
+use control::model::{Check, CheckState, Kind, Paused, Phase, Presence, Status, TroubledObserver};
 use election::Epoch;
 
 use super::*;
@@ -185,16 +183,6 @@ fn two_members_are_told_to_add_a_witness() {
     case.if_lost = "if alpha died now, no node could become boss: 1 of 2 voters would be connected, \
                     and 2 are needed";
     case.is("two-members");
-}
-
-#[test]
-fn a_removed_server_does_not_count_the_roles() {
-    let mut case = Case::well();
-    let (name, share) = ("green".to_owned(), "1".to_owned());
-    case.status.roles = vec![Role { name, share, wanted: 0, has: 1 }];
-    assert!(case.page().contains("1 of 0"));
-    case.status.members.retain(|member| member.name != "beta");
-    assert!(!case.page().contains("1 of 0"));
 }
 
 #[test]

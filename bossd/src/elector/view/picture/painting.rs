@@ -49,8 +49,11 @@ impl Background {
             .collect();
         let voters = state.members.voting().count();
         let connected = members.iter().filter(|member| member.votes_now()).count();
-        // A shadow has no tasks and no hooks, so it gets no role.
-        let rules: &[RoleRule] = if self.config.node.shadow { &[] } else { &state.policy.roles };
+        // A shadow has no tasks and no hooks, so it gets no role. A removed server hears from no member,
+        // so it cannot count.
+        let is_member = members.iter().any(|member| member.name == snapshot.me.as_str());
+        let counts = is_member && !self.config.node.shadow;
+        let rules: &[RoleRule] = if counts { &state.policy.roles } else { &[] };
         let shared_out = roles::shown(rules, &members, state.paused.is_some());
         let (follows, detached) = self.following(&state.members);
         let mut status = Status {
