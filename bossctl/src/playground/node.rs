@@ -186,7 +186,11 @@ impl Node {
             .map_err(|error| ClientError::NotUnderstood { why: error.to_string() })
     }
 
+    /// Returns the last lines of the log. If that is a pipe, it has none: a read would never end.
     pub fn log_tail(&self, lines: usize) -> String {
+        if !self.log().is_file() {
+            return String::new();
+        }
         let text = std::fs::read(self.log()).unwrap_or_default();
         let text = String::from_utf8_lossy(&text);
         let all: Vec<_> = text.lines().collect();
