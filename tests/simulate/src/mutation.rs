@@ -86,10 +86,10 @@ fn try_one(arguments: &Arguments, broken: Broken) -> Result {
     let name = broken.name();
     let patience = arguments.patience;
     // The seeds that once failed show the rarest mutants.
-    let known =
-        regressions().into_iter().map(|seed| run(seed, faults_of(seed), broken, Tell::Nothing));
-    if let Some(outcome) = known.into_iter().find(|outcome| outcome.violation.is_some()) {
-        return tell(broken, &outcome, "of seeds.txt");
+    let known = found_before(name).into_iter().chain(regressions());
+    let mut known = known.map(|seed| run(seed, faults_of(seed), broken, Tell::Nothing));
+    if let Some(outcome) = known.find(|outcome| outcome.violation.is_some()) {
+        return tell(broken, &outcome, "a known one");
     }
     let (mut summary, mut failure) = look(arguments, broken, FOR_EVERY_RULE, Some(patience));
     let pairs = broken.needs_store();
@@ -111,6 +111,12 @@ fn try_one(arguments: &Arguments, broken: Broken) -> Result {
         };
     };
     tell(broken, &outcome, &format!("{count} worlds, {taken}"))
+}
+
+/// Returns the seed of this mutant in `mutants.txt`.
+fn found_before(name: &str) -> Option<u64> {
+    let seed = |line: &str| line.strip_prefix(name)?.strip_prefix(' ')?.parse().ok();
+    include_str!("../mutants.txt").lines().find_map(seed)
 }
 
 /// Prints how the mutant was noticed, and checks that the unbroken election passes on the same
