@@ -2,12 +2,13 @@
 //! works on an object beside the record ([`Place::beside`](crate::Place::beside)), and deletes
 //! nothing.
 
+use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
 use data_encoding::HEXLOWER;
 use ring::rand::{SecureRandom, SystemRandom};
-use tokio::task::spawn_local;
+use tokio::task::{JoinHandle, spawn_local, yield_now};
 use tokio::time::{Instant, sleep};
 
 use crate::{Failure, Object, Store, Swap};
@@ -21,6 +22,8 @@ pub const WRITERS: usize = 32;
 const RACES: usize = 20;
 /// Some stores accept one write a second, so that a race can end without a winner.
 const MOST_RACES: usize = 3 * RACES;
+/// The most reads during one race.
+const LOOKS: usize = 4;
 /// How often a request without a clear answer is repeated, and the pause before that.
 const TRIES: usize = 5;
 const PAUSE: Duration = Duration::from_secs(1);
@@ -278,12 +281,31 @@ impl<S: Store + 'static> Check<S> {
             spawn_local(async move { store.swap(Some(&tag), &bytes).await })
         };
         let writers: Vec<_> = texts.iter().cloned().map(write).collect();
+        let meanwhile = self.watch(&writers).await;
         let mut results = Vec::new();
         for writer in writers {
             results.push(writer.await.expect("a writer does not panic"));
         }
         self.racers.push(results.iter().flatten().count());
-        judge(tag, &texts, &results, self.read().await?)
+        let after = self.read().await;
+        // Two winners count even if that read has failed.
+        one_at_most(&texts, &results, meanwhile.iter().chain(after.iter().flatten()))?;
+        judge(tag, &texts, &results, after?)
+    }
+
+    /// Reads during a race. A store may take several writes and confirm only the last one, and the
+    /// others are visible only now.
+    async fn watch<T>(&self, writers: &[JoinHandle<T>]) -> Vec<Object> {
+        // The writers are first, so that they get the open connections.
+        yield_now().await;
+        let mut seen = Vec::new();
+        for _ in 0..LOOKS {
+            if writers.iter().all(JoinHandle::is_finished) {
+                break;
+            }
+            seen.extend(self.store.read().await.ok().flatten());
+        }
+        seen
     }
 
     fn figures(mut self) -> Figures {
@@ -294,19 +316,26 @@ impl<S: Store + 'static> Check<S> {
     }
 }
 
-/// Compares what the writers were told with the object after the race. A write without a clear
-/// answer may have won.
+/// Counts the writes of a race that the store has confirmed, or that a read has returned.
+fn one_at_most<'a>(
+    texts: &[Vec<u8>],
+    results: &[Result<Swap, Failure>],
+    reads: impl IntoIterator<Item = &'a Object>,
+) -> Result<(), Unfit> {
+    let confirmed = (0..results.len()).filter(|it| matches!(results[*it], Ok(Swap::Done(_))));
+    let writer_of = |object: &Object| texts.iter().position(|text| *text == object.bytes);
+    let winners: BTreeSet<_> = reads.into_iter().filter_map(writer_of).chain(confirmed).collect();
+    if winners.len() > 1 { Err(Unfit::SeveralWinners(winners.len())) } else { Ok(()) }
+}
+
+/// Compares what the writers were told with the object after a race with [`one_at_most`]. A write
+/// without a clear answer may have won.
 fn judge(
     tag: &str,
     texts: &[Vec<u8>],
     results: &[Result<Swap, Failure>],
     object: Option<Object>,
 ) -> Result<Race, Unfit> {
-    let winners: Vec<usize> =
-        (0..results.len()).filter(|it| matches!(results[*it], Ok(Swap::Done(_)))).collect();
-    if winners.len() > 1 {
-        return Err(Unfit::SeveralWinners(winners.len()));
-    }
     if let Some(Err(Failure::Refused(why))) =
         results.iter().find(|it| matches!(it, Err(Failure::Refused(_))))
     {
@@ -314,8 +343,8 @@ fn judge(
     }
     let object = object.ok_or(Unfit::Forgets)?;
     let written = texts.iter().position(|text| *text == object.bytes);
-    match (winners.first(), written) {
-        (Some(winner), Some(written)) if *winner != written => Err(Unfit::SeveralWinners(2)),
+    let winner = results.iter().find(|it| matches!(it, Ok(Swap::Done(_))));
+    match (winner, written) {
         (Some(_), Some(_)) => Ok(Race { tag: object.tag, unconfirmed: None }),
         (None, Some(written)) => Ok(unconfirmed(object.tag, results[written].as_ref().err())),
         (None, None) if object.tag == tag => {

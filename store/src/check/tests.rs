@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use tokio::task::{LocalSet, yield_now};
 
-use super::{Race, Unfit, check, judge};
+use super::{Race, Unfit, check, judge, one_at_most};
 use crate::{Failure, Object, Store, Swap};
 
 #[derive(Clone, Copy, PartialEq)]
@@ -34,6 +34,11 @@ enum Fault {
     ComparesLate,
     /// Keeps its word, but every fourth confirmation of a race is lost.
     LosesAnswers,
+    /// Like a program without a lock: it compares, writes, waits, and confirms the write if that is
+    /// still there.
+    ReadsBack,
+    /// Confirms all writes of the first race, and then refuses each read.
+    RacesAndFails,
 }
 
 struct Memory {
@@ -44,7 +49,9 @@ struct Memory {
 
 impl Store for Memory {
     async fn read(&self) -> Result<Option<Object>, Failure> {
-        if self.fault == Fault::Refuses {
+        yield_now().await;
+        let has_failed = self.fault == Fault::RacesAndFails && self.writes.get() > 11;
+        if self.fault == Fault::Refuses || has_failed {
             return Err(Failure::Refused("403".to_owned()));
         }
         let mut object = self.object.borrow().clone();
@@ -72,8 +79,12 @@ impl Store for Memory {
             return Err(Failure::Unknown("504".to_owned()));
         }
         let fits = self.object.borrow().as_ref().map(|it| it.tag.as_str()) == expected;
-        if self.fault == Fault::Races {
+        if matches!(self.fault, Fault::Races | Fault::RacesAndFails) {
             yield_now().await;
+        }
+        if self.fault == Fault::ReadsBack {
+            // The texts end with a number, so that the writes land at different times.
+            turns(1 + bytes[bytes.len() - 2] % 10).await;
         }
         let always_writes = matches!(self.fault, Fault::IgnoresCondition | Fault::ComparesLate);
         if self.fault == Fault::SaysNo || !(fits || always_writes) {
@@ -90,11 +101,22 @@ impl Store for Memory {
         let writes = self.writes.get();
         match self.fault {
             Fault::ComparesLate if !fits => Ok(Swap::Changed),
+            Fault::ReadsBack => {
+                turns(100).await;
+                let stays = self.object.borrow().as_ref().is_some_and(|it| it.tag == tag);
+                Ok(if stays { Swap::Done(tag) } else { Swap::Changed })
+            }
             Fault::LosesAnswers if writes > 11 && writes.is_multiple_of(4) => {
                 Err(Failure::Unknown("504".to_owned()))
             }
             _ => Ok(Swap::Done(tag)),
         }
+    }
+}
+
+async fn turns(count: u8) {
+    for _ in 0..count {
+        yield_now().await;
     }
 }
 
@@ -116,6 +138,7 @@ async fn a_store_that_breaks_its_word_is_refused_with_the_reason() {
         (Fault::IgnoresCondition, Unfit::IgnoresCondition),
         (Fault::ComparesLate, Unfit::IgnoresCondition),
         (Fault::Races, Unfit::SeveralWinners(32)),
+        (Fault::RacesAndFails, Unfit::SeveralWinners(32)),
         (Fault::Forgets, Unfit::Forgets),
         (Fault::RenamesTags, Unfit::RenamesTags),
         (Fault::DropsLineEnd, Unfit::ChangesContent),
@@ -149,6 +172,12 @@ async fn a_store_does_not_pass_if_it_hides_who_has_won() {
 }
 
 #[tokio::test]
+async fn a_store_is_unfit_if_it_takes_several_writes_and_confirms_only_the_last() {
+    let unfit = check_with(Fault::ReadsBack).await;
+    assert!(matches!(unfit, Some(Unfit::SeveralWinners(_))), "{unfit:?}");
+}
+
+#[tokio::test]
 async fn a_race_without_a_confirmed_winner_is_repeated() {
     let fault = Fault::LosesAnswers;
     let memory = Rc::new(Memory { fault, object: RefCell::default(), writes: Cell::default() });
@@ -174,7 +203,9 @@ async fn another_writer_is_no_fault_of_the_store() {
 /// The result of a race between two writers that both expected the tag `old`.
 fn race(results: &[Result<Swap, Failure>; 2], tag: &str, bytes: &[u8]) -> Result<Race, Unfit> {
     let object = Object { tag: tag.to_owned(), bytes: bytes.to_vec() };
-    judge("old", &[b"a".to_vec(), b"b".to_vec()], results, Some(object))
+    let texts = [b"a".to_vec(), b"b".to_vec()];
+    one_at_most(&texts, results, [&object])?;
+    judge("old", &texts, results, Some(object))
 }
 
 #[test]
