@@ -18,6 +18,9 @@ pub struct StoreStatus {
     /// When the store was last tested, in seconds since 1970.
     #[serde(default)]
     pub checked_s: Option<u64>,
+    /// Why the weekly check has no result, if the last result is eight days old.
+    #[serde(default)]
+    pub check_overdue: Option<String>,
     /// Why the record has no vote for the node that answers; `None` if it has one.
     #[serde(default)]
     pub trouble: Option<String>,

@@ -51,6 +51,8 @@ pub enum Mood {
     /// It confirms writes, and loses them.
     Forgets,
     IgnoresConditions,
+    /// It answers with 503 if a condition is not met.
+    HidesRefusals,
     /// It answers with this status.
     Refuses(u16),
 }
@@ -181,7 +183,7 @@ impl State {
             _ => return answer(400, "", b""),
         };
         if !fits && self.mood != Mood::IgnoresConditions {
-            return answer(412, "", b"");
+            return answer(if self.mood == Mood::HidesRefusals { 503 } else { 412 }, "", b"");
         }
         // As S3 does, so that equal contents have equal tags.
         let mut hasher = DefaultHasher::new();

@@ -22,6 +22,8 @@ pub(super) const FILE: &str = "store.json";
 const TEMPORARY: &str = "store.json.new";
 /// In seconds.
 const WEEK: u64 = 7 * 24 * 3600;
+/// In seconds. The weekly check has had a day to get a result.
+const OVERDUE: u64 = WEEK + 24 * 3600;
 /// The pause after a check that has found nothing out. It doubles, up to the longest.
 const FIRST_PAUSE: Span = Span::from_secs(5);
 const LONGEST_PAUSE: Span = Span::from_secs(3600);
@@ -47,7 +49,8 @@ pub(super) struct FitnessResult {
 }
 
 /// Why a check has found nothing out. A store that is away has not failed.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
 pub(super) enum NoVerdict {
     /// No request has succeeded.
     Unreachable(String),
@@ -152,13 +155,6 @@ impl Fitness {
                         (why, LONGEST_PAUSE)
                     }
                 };
-                // Without a verdict, the status has the reason.
-                if self.is_good() {
-                    warn!(
-                        message_id = journal::STORE_CHECK_WEAK,
-                        "the weekly check has no result, so the store keeps its vote: {why}"
-                    );
-                }
                 let pause = FIRST_PAUSE.times(1 << self.failures.min(10)).min(longest);
                 (self.trouble, self.failures) = (Some(why), self.failures.saturating_add(1));
                 pause
@@ -222,6 +218,12 @@ impl Fitness {
     /// Returns why nothing is known about the store.
     pub(super) fn trouble(&self) -> Option<&str> {
         self.trouble.as_deref().filter(|_| self.verdict.is_none())
+    }
+
+    /// Returns why a store that has its vote has not passed a check for too long.
+    pub(super) fn overdue(&self, wall_s: u64) -> Option<&str> {
+        let is_old = wall_s.abs_diff(self.checked_s()?) >= OVERDUE;
+        self.trouble.as_deref().filter(|_| is_old && self.is_good())
     }
 
     /// Returns how long a write usually took in the last check.
@@ -315,6 +317,18 @@ mod tests {
         assert_eq!((fitness.is_good(), fitness.unfit().as_deref()), (false, Some("it forgets")));
         assert!(!fitness.begins(at(600), NOW_S + WEEK, || true));
         assert!(fitness.begins(at(661), NOW_S + WEEK, || true), "it may have been mended");
+    }
+
+    #[test]
+    fn a_weekly_check_without_a_result_is_overdue_after_a_day() {
+        let mut fitness = Fitness::new();
+        fitness.recalled(Some(verdict(NOW_S, None)));
+        assert_eq!(fitness.overdue(NOW_S + OVERDUE), None, "this server was off");
+        fitness.checked(at(2), no_answer());
+        assert_eq!(fitness.overdue(NOW_S + OVERDUE - 1), None);
+        assert_eq!(fitness.overdue(NOW_S + OVERDUE), Some("no answer"));
+        fitness.checked(at(9), Ok(verdict(NOW_S + OVERDUE, None)));
+        assert_eq!(fitness.overdue(NOW_S + OVERDUE), None);
     }
 
     /// Checks the condition, and writes only after other writers have checked it too.

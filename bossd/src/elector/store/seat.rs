@@ -2,16 +2,16 @@
 
 use ::store::Expiry;
 use election::{Moment, Node, NodeId, Proxy, StoreAnswer, StoreRequest, StoreView};
-use tracing::info;
+use tracing::{info, warn};
 
 use super::fitness::Fitness;
 use super::report::LoggedState;
 use super::signature::SignatureWait;
 use super::thread::{Origin, StoreResult};
 use super::trial::WriteTrial;
-use crate::clock;
 use crate::elector::view::store_status::{Rival, StoreFacts};
 use crate::tls::AuthorityId;
+use crate::{clock, journal};
 
 pub(super) struct Seat {
     pub(super) number: u64,
@@ -96,9 +96,17 @@ impl Seat {
                 self.trial.ended(now, result.in_time_for(&node.state().timing));
             }
             StoreResult::Checked(result) => {
-                if result.as_ref().is_ok_and(|verdict| verdict.unfit.is_none()) {
-                    info!("{} has passed its check", self.store);
-                    self.trial.repeat_later(now);
+                match &result {
+                    Ok(verdict) if verdict.unfit.is_none() => {
+                        info!("{} has passed its check", self.store);
+                        self.trial.repeat_later(now);
+                    }
+                    Err(why) if self.fitness.is_good() => warn!(
+                        message_id = journal::STORE_CHECK_WEAK,
+                        "the weekly check has no result, so the store keeps its vote: {why}"
+                    ),
+                    // The next report logs the reason.
+                    Ok(_) | Err(_) => {}
                 }
                 self.fitness.checked(now, result);
             }
@@ -176,6 +184,7 @@ impl Seat {
             rival,
             failing_since_s,
             checked_s,
+            check_overdue: self.fitness.overdue(clock::wall_s()).map(str::to_owned),
             typical,
             credentials_end_s: self.expiry.map(|expiry| expiry.until_s()),
             credentials_warning: self.expiry.and_then(|expiry| expiry.warning(clock::wall_s())),

@@ -32,6 +32,8 @@ pub struct StoreFacts {
     pub checked_s: Option<u64>,
     /// How long a write usually took then.
     pub typical: Option<Span>,
+    /// Why the weekly check has no result, if the last result is eight days old.
+    pub check_overdue: Option<String>,
     /// When the credentials in use expire, in seconds since 1970, if they state it.
     pub credentials_end_s: Option<i64>,
     /// Says so if that is soon or past.
@@ -89,6 +91,7 @@ pub(super) fn complete(member: &mut Member, facts: Option<&StoreFacts>, snapshot
         failing_since_s,
         checked_s,
         typical,
+        check_overdue,
         credentials_end_s,
         credentials_warning,
         rival: _,
@@ -127,6 +130,7 @@ pub(super) fn complete(member: &mut Member, facts: Option<&StoreFacts>, snapshot
         took_ms: took.map(Span::as_millis),
         longest_ms: view.answered.map(|_| view.longest.as_millis()),
         checked_s: *checked_s,
+        check_overdue: check_overdue.clone(),
         failing_since_s: failing_since_s.filter(|_| !votes && unfit.is_none()),
         trouble,
         broke_its_word: view.broke_its_word,

@@ -93,7 +93,7 @@ fn a_store_that_ignores_conditions_gets_no_vote() {
 }
 
 #[test]
-fn a_weekly_check_without_a_result_is_logged_and_the_next_one_finds_the_fault() {
+fn a_weekly_check_without_a_result_is_reported_and_the_next_one_finds_the_fault() {
     let (store, mut bed, boss) = start();
     let follower = 1 - boss.index;
     let file = bed.node(follower).dir.join("state/store.json");
@@ -103,10 +103,12 @@ fn a_weekly_check_without_a_result_is_logged_and_the_next_one_finds_the_fault() 
     fs::write(&file, result.to_string()).expect("our own file");
     bed.node(follower).stop();
     bed.gone(follower);
-    store.set(Mood::Refuses(503));
+    store.set(Mood::HidesRefusals);
     bed.start_node(follower).expect("started");
     let logged = bed.logged(follower, "the weekly check has no result");
     assert!(logged.contains("503"), "{logged}");
+    let is_told = |it: &String| it.contains("has passed no check since 1970") && it.contains("503");
+    all_say(&mut bed, "the reason", |status| status.posture.reasons.iter().any(is_told));
     store.set(Mood::IgnoresConditions);
     bed.logged(follower, "tie cannot be a witness");
 }

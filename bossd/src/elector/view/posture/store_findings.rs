@@ -45,6 +45,18 @@ pub(super) fn credentials_end(status: &Status) -> Option<(Level, String)> {
     ))
 }
 
+/// Returns that the record votes although the store has not passed its weekly check. The other members
+/// receive this too.
+pub(super) fn unchecked(status: &Status) -> Option<(Level, String)> {
+    let (member, store) = of(status).filter(|(_, store)| store.trouble.is_none())?;
+    let (why, checked) = (store.check_overdue.as_ref()?, utc(store.checked_s?));
+    let text = format!(
+        "{} still votes for {}, but has passed no check since {checked}: {why}",
+        member.name, status.node
+    );
+    Some((Degraded, text))
+}
+
 /// Returns the beginning of an alarm. The other server recognises the alarm by it, so it must stay the
 /// same in later versions.
 fn cannot_use(server: &str, tie: &str) -> String {

@@ -53,6 +53,7 @@ pub fn of_this_node(status: &Status) -> Vec<(Level, String)> {
     }
     found.extend(former_cluster(status).or_else(|| outvoted(status)).map(|text| (Degraded, text)));
     found.extend(store_findings::unusable(status));
+    found.extend(store_findings::unchecked(status));
     found.extend(store_findings::credentials_end(status));
     found.extend(store_findings::slow(status).filter(|(level, _)| *level == Degraded));
     found.extend(files_unused(status).map(|text| (Degraded, text)));
