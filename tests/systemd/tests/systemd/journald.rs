@@ -63,8 +63,9 @@ fn an_executor_that_is_killed_while_the_journal_hangs_is_cleaned_up_after_in_tim
     // Its lease continued for a while.
     assert!(took_ms < LEASE_MS + WINDOW_MS, "{took_ms} ms");
     go_on(machine);
-    // The lines of the clean-up were lost, but those of the next run were kept.
-    machine.logged(&format!("{} is boss, epoch {}", second.name, second.epoch));
+    // The lines of the clean-up were lost, but those of the next run were kept. It may have won itself.
+    let verb = if second.index == first.index { "became" } else { "is" };
+    machine.logged(&format!("{} {verb} boss, epoch {}", second.name, second.epoch));
     site.judge(Some(&second));
 }
 

@@ -75,10 +75,13 @@ fn a_cluster_of_an_older_build_is_rolled_to_this_one_and_both_work_together_mean
     for host in [other, oldest.unwrap_or(first.index), other] {
         boss = switch_over(&site, &boss, host);
     }
-    // If the new one dies, the old ones elect one of them. If an old one dies, the new one may win.
+    // The new one dies, and then an old one. systemd restarts each at once, so it may win again.
     site.machine(boss.index).done("systemctl kill --kill-who=all --signal=KILL bossd");
     boss = site.boss_after(&boss);
     site.nobody_waited(&boss);
+    if boss.index == other {
+        boss = switch_over(&site, &boss, site.others(other)[0]);
+    }
     site.machine(boss.index).done("systemctl kill --kill-who=main --signal=KILL bossd");
     // The clean-up and the next start use the new version, so this is also an upgrade, without a
     // regular stop.
