@@ -233,10 +233,14 @@ impl Bed {
     /// Waits until a node's log contains this text, and returns the line.
     pub fn logged(&self, index: usize, text: &str) -> String {
         let node = self.node(index);
-        until(&format!("{text:?} in the log of {}", node.name), || {
+        let found = poll(LONGEST_PAUSE, || {
             let log = fs::read(node.log()).unwrap_or_default();
             let log = String::from_utf8_lossy(&log);
             log.lines().find(|line| line.contains(text)).map(str::to_owned)
+        });
+        // CI may show no more than this message.
+        found.unwrap_or_else(|| {
+            in_vain(&format!("{text:?} in the log of {}\n{}", node.name, node.log_tail(LAST_LINES)))
         })
     }
 }
@@ -374,4 +378,5 @@ const LIMITS_FOR_WORK: u32 = 6;
 const BETWEEN_LOOKS: Duration = Duration::from_millis(10);
 const LONGEST_PAUSE: Duration = Duration::from_millis(100);
 const LOG_LINES: usize = 60;
+const LAST_LINES: usize = 20;
 const LAST_PROBLEMS: usize = 4;

@@ -13,6 +13,7 @@ pub mod observers;
 pub mod programs;
 pub mod python;
 mod stalling;
+mod steering;
 pub mod store;
 
 pub use bed::{Acting, Bed, Seen, acting, agreed, plan, until, until_closely, until_seen};

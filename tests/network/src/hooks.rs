@@ -31,7 +31,7 @@ pub(crate) fn gate() -> Hook {
     script(
         "50-gate",
         &format!(
-            "#!/bin/sh\nat=\"${{0%/*}}/..\"\necho \"$1\" >>\"$at/gate.log\"\n\
+            "#!/bin/sh\nat=\"${{0%/*}}/..\"\necho \"$1\" >>\"$at/gate.log\"\n: >\"$at/had-$1\"\n\
              while test -e \"$at/hold-$1\"; do sleep 0.02; done\n\
              if test \"$1\" = promote && test -e \"$at/stray\"; then\n\
              setsid sh -c '{stray}' \"$at\" >/dev/null 2>&1 &\nsleep 0.2\nexit 1\nfi\n"

@@ -6,7 +6,7 @@ use std::time::UNIX_EPOCH;
 
 use control::interface::{Drain, Resign, Switchover, Undrain};
 use control::model::{Level, Standing, Status};
-use harness::{Acting, Bed, acting, until};
+use harness::{Bed, acting, until};
 
 use crate::bad_disk::{FreezingDisk, Shim, SmallDisk, breaks, has_shown, mends};
 use crate::hooks_under_fire::ctl;
@@ -167,7 +167,7 @@ fn a_voter_on_a_full_disk_gives_no_vote_until_there_is_room() {
     bed.start_all().expect("started");
     let mut boss = bed.boss();
     if boss.index == 1 {
-        boss = on(&mut bed, 2);
+        boss = bed.make_boss(2);
     }
     let other = 2 - boss.index;
     disk.fill(&bed, 1);
@@ -221,7 +221,7 @@ fn a_boss_on_a_full_disk_resigns_and_another_takes_over() {
     let mut bed = Bed::prepare(&shim.under(plan));
     let disk = SmallDisk::under(&bed, 1);
     bed.start_all().expect("started");
-    let before = on(&mut bed, 1);
+    let before = bed.make_boss(1);
     disk.fill(&bed, 1);
     all_write(&bed, 1, 0);
     let after = bed.boss_after(&before);
@@ -247,7 +247,7 @@ fn a_command_is_refused_if_a_full_disk_would_cost_the_boss() {
         return;
     };
     bed.start_all().expect("started");
-    let boss = on(&mut bed, 1);
+    let boss = bed.make_boss(1);
     same_version(&mut bed);
     disk.fill(&bed, 1);
     bed.logged(1, "is full, and bossd has to write");
@@ -266,7 +266,7 @@ fn a_command_is_refused_if_a_full_disk_would_cost_the_boss() {
     bed.agree_on(&boss);
     disk.empty(&bed, 1);
     bed.logged(1, "is no longer full");
-    let boss = on(&mut bed, 0);
+    let boss = bed.make_boss(0);
     bed.judge(Some(&boss));
 }
 
@@ -281,7 +281,7 @@ fn a_boss_with_a_full_disk_puts_off_changes_while_nobody_could_replace_it() {
         return;
     };
     bed.start_all().expect("started");
-    let boss = on(&mut bed, 1);
+    let boss = bed.make_boss(1);
     let with_role = |status: &Status| status.roles.iter().map(|role| role.has).sum::<u32>();
     bed.until("three roles", |seen| (with_role(seen[1].status()?) == 3).then_some(()));
     same_version(&mut bed);
@@ -310,7 +310,7 @@ fn a_boss_with_a_full_disk_ends_a_pause_and_a_drain_only_when_another_can_follow
         return;
     };
     bed.start_all().expect("started");
-    let boss = on(&mut bed, 1);
+    let boss = bed.make_boss(1);
     // The disk is looked at every five seconds.
     for name in ["alpha", "gamma"] {
         assert_eq!(ctl(&bed, 1, &["drain", "--force", "--for", "15s", name]).0, Some(0));
@@ -337,7 +337,7 @@ fn a_server_with_a_full_disk_is_no_successor() {
         return;
     };
     bed.start_all().expect("started");
-    let before = on(&mut bed, 0);
+    let before = bed.make_boss(0);
     same_version(&mut bed);
     disk.fill(&bed, 1);
     bed.until("the boss knows of the disk", |seen| {
@@ -362,7 +362,7 @@ fn a_file_system_that_has_stopped_after_an_error_is_noticed_without_a_write() {
         Err(why) => return println!("SKIPPED a_file_system_that_has_stopped: {why}"),
     };
     bed.start_all().expect("started");
-    let boss = on(&mut bed, 0);
+    let boss = bed.make_boss(0);
     same_version(&mut bed);
     // It is written only at rest. A write of the state would show the fault by itself.
     let history = bed.node(1).dir.join("state/history.json");
@@ -380,7 +380,7 @@ fn a_boss_with_a_full_run_directory_says_so_and_hands_over_in_order() {
         return;
     };
     bed.start_all().expect("started");
-    let before = on(&mut bed, 1);
+    let before = bed.make_boss(1);
     let executor = bed.node(1).executor();
     let full = |bed: &mut Bed, wanted: bool| {
         bed.until(&format!("the run directory is full: {wanted}"), |seen| {
@@ -426,16 +426,4 @@ fn a_promote_that_cannot_be_recorded_runs_no_hook_and_all_show_why() {
     let after = bed.boss_after(&before);
     assert!(!bed.lines().iter().any(|line| line.node == name && line.event == "promote"));
     bed.judge(Some(&after));
-}
-
-/// Makes this node the boss.
-pub(crate) fn on(bed: &mut Bed, index: usize) -> Acting {
-    let name = bed.node(index).name.clone();
-    let boss = bed.boss();
-    if boss.index == index {
-        return boss;
-    }
-    let to = Switchover { to: name };
-    bed.client(boss.index).switchover(&to).expect("it can");
-    bed.boss_after(&boss)
 }

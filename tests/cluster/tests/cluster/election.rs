@@ -91,14 +91,19 @@ fn hooks_are_called_in_order_and_demoted_in_reverse() {
 
 #[test]
 fn a_node_whose_promote_fails_is_passed_over() {
-    let script = "#!/bin/sh\ntest \"$1 $BOSS_NODE\" != 'promote alpha'\n";
+    let script = "#!/bin/sh\n[ \"$1 $BOSS_NODE\" = 'promote alpha' ] || exit 0\n\
+                  : >\"${0%/*}/../tried\"\nexit 1\n";
     let mut plan = with_script(three(), "20-fails", script);
     plan.members[0].priority = 200;
     let mut bed = Bed::start(&plan);
+    bed.offer_job(0, "tried");
     let boss: Acting = bed.boss();
     assert_ne!(boss.name, "alpha");
     let effects = bed.judge(Some(&boss));
-    assert_eq!(effects[0].node, "alpha", "it was tried first, and taken back: {effects:?}");
+    assert!(
+        effects.iter().any(|it| it.node == "alpha"),
+        "it was tried, and taken back: {effects:?}"
+    );
 }
 
 #[test]

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use control::interface::Switchover;
 use control::model::{CheckState, Level, Member, Status};
-use harness::{Acting, Bed, Edge, Line, agreed, until};
+use harness::{Bed, Edge, Line, agreed, until};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
@@ -139,7 +139,8 @@ fn is_told(bed: &Bed, index: usize, state: &str) {
 #[test]
 fn a_weight_moves_the_boss_only_when_its_own_check_fails() {
     let mut bed = start(&format!("{FILE}weight = -50\n"), |_| ());
-    let first = alpha_is_boss(&mut bed);
+    bed.make_boss(0);
+    let first = whole(&mut bed);
     // This would put gamma further below alpha, and beta is below it anyway.
     set_ill(&bed, 2, "slow");
     all_see(&mut bed, "gamma", CheckState::Failing, "slow");
@@ -161,18 +162,6 @@ fn a_weight_moves_the_boss_only_when_its_own_check_fails() {
     let third = bed.boss_after(&second);
     assert_eq!(third.name, "alpha");
     bed.judge(Some(&third));
-}
-
-/// Another node may have been boss first, if alpha has started late.
-fn alpha_is_boss(bed: &mut Bed) -> Acting {
-    let boss = whole(bed);
-    if boss.index == 0 {
-        return boss;
-    }
-    let to = Switchover { to: "alpha".to_owned() };
-    until("alpha can take over", || bed.client(boss.index).switchover(&to).ok());
-    bed.boss_after(&boss);
-    whole(bed)
 }
 
 #[test]

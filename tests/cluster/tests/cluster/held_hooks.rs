@@ -24,6 +24,8 @@ const CONTINUES: &str = "fsfreeze --unfreeze \"$d/disk\" || exit 0\n\
 /// then 50-job.
 fn with_hanging_disk(test: &str) -> Option<(Bed, FreezingDisk)> {
     let mut plan = with_long_window(with_script(jobs(), "60-share", SHARE));
+    // The end of a lease could kill the hook before the disk holds it.
+    plan.timing += "\nlease = \"1s\"";
     plan.members[0].priority = 200;
     "3s".clone_into(&mut plan.members[0].hook_timeout);
     let bed = Bed::prepare(&plan);
@@ -49,6 +51,7 @@ fn a_promote_hook_that_acts_and_ends_during_the_demote_is_demoted_again() {
     let Some((mut bed, _disk)) = with_hanging_disk(test) else { return };
     does(&bed, 0, "demote", CONTINUES);
     bed.start_all().expect("started");
+    bed.offer_job(0, "held");
     let boss = bed.boss();
     assert_ne!(boss.name, "alpha");
     let seen = wrote(&bed, 0, "seen");
@@ -65,6 +68,7 @@ fn an_escalation_does_not_end_the_retries_while_a_promote_hook_is_held() {
     let Some((mut bed, disk)) = with_hanging_disk(test) else { return };
     with_escalation(&bed);
     bed.start_all().expect("started");
+    bed.offer_job(0, "held");
     let told = bed.logged(0, "in place of the demote hooks");
     assert!(told.contains("survived SIGKILL"), "{told}");
     stuck(&mut bed, 0, true);
@@ -83,6 +87,7 @@ fn an_operator_cannot_declare_the_end_of_a_promote_hook_that_is_held() {
     let test = "an_operator_cannot_declare_the_end";
     let Some((mut bed, disk)) = with_hanging_disk(test) else { return };
     bed.start_all().expect("started");
+    bed.offer_job(0, "held");
     stuck(&mut bed, 0, true);
     let (status, said) = by_hand(&bed, 0);
     assert_eq!(status, Some(75), "{said}");
@@ -100,7 +105,7 @@ fn an_escalation_takes_the_place_of_a_demote_hook_that_is_held() {
     disk.set_frozen(false);
     with_escalation(&bed);
     bed.start_all().expect("started");
-    assert_eq!(bed.boss().name, "alpha");
+    bed.make_boss(0);
     disk.set_frozen(true);
     bed.set_isolated(0, true);
     bed.logged(0, "still exist and may be active");

@@ -84,6 +84,7 @@ fn a_promote_that_hangs_and_forks_away_is_killed_whole_and_its_hold_off_can_be_c
     let mut bed = Bed::prepare(&plan);
     does(&bed, 0, "promote", HANGS);
     bed.start_all().expect("started");
+    bed.offer_job(0, "forked");
     let boss = bed.boss();
     assert_ne!(boss.name, "alpha");
     bed.logged(0, "50-job was killed after");

@@ -13,7 +13,6 @@ use harness::{Bed, Seen, http, observers, until, until_closely};
 use nix::fcntl::{Flock, FlockArg};
 
 use crate::bad_disk::SmallDisk;
-use crate::disk::on;
 use crate::hooks_under_fire::{ctl, wrote};
 use crate::reloading::reload;
 use crate::steps::{quick, replace_authority_by_hand};
@@ -213,7 +212,7 @@ fn with_a_full_disk_an_observer_follows_the_members_and_no_hook_hears_of_a_chang
     for index in 0..=observer {
         bed.start_node(index).expect("started");
     }
-    let boss = on(&mut bed, 0);
+    let boss = bed.make_boss(0);
     let heard = |bed: &Bed, index, wanted: &str| {
         wrote(bed, index, "told").iter().filter(|line| line.contains(wanted)).count()
     };

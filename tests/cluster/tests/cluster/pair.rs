@@ -10,7 +10,7 @@ use harness::store::{Mood, READER, StoreServer, TIE, is_free, with_record};
 use harness::{Acting, Bed, agreed, until};
 
 use crate::bad_disk::SmallDisk;
-use crate::disk::{on, same_version};
+use crate::disk::same_version;
 use crate::hooks_under_fire::ctl;
 use crate::reloading::reload;
 use crate::steps::{all_say, nobody_acts, renewals};
@@ -317,7 +317,7 @@ fn a_boss_with_a_full_disk_hands_over_only_if_the_other_server_has_the_store() {
     with_s3_keys(&bed);
     bed.start_all().expect("started");
     ready(&mut bed);
-    on(&mut bed, 0);
+    bed.make_boss(0);
     let boss = ready(&mut bed);
     same_version(&mut bed);
     disk.fill(&bed, 0);

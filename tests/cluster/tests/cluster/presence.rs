@@ -264,9 +264,7 @@ fn a_boss_hands_over_at_once_although_a_better_member_has_just_been_stopped() {
     plan.members[0].priority = 200;
     plan.members[1].priority = 150;
     let mut bed = Bed::start(&plan);
-    let first = bed.until("the best member is boss", |seen| {
-        harness::agreed(seen).filter(|acting| acting.name == "alpha")
-    });
+    let first = bed.make_boss(0);
     all_say(&mut bed, 1, Connected);
     bed.node(1).stop();
     assert!(bed.gone(1).expect("ended").success());

@@ -9,9 +9,9 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use bossctl::playground::cluster::Plan;
-use control::interface::{Resign, Switchover};
+use control::interface::Resign;
 use control::model::{Member, Status};
-use harness::{Acting, Bed, Seen, http, until};
+use harness::{Bed, Seen, http, until};
 use nix::sys::signal::{Signal, kill};
 
 use crate::apply::changed;
@@ -100,18 +100,6 @@ fn green(bed: &mut Bed, before: Option<usize>) -> usize {
         (before.as_ref() != Some(name)).then(|| name.clone())
     });
     bed.index_of(&name).expect("a node")
-}
-
-/// Hands the job over to this node, unless it is boss.
-fn make_boss(bed: &mut Bed, index: usize) -> Acting {
-    let boss = bed.boss();
-    if boss.index == index {
-        return boss;
-    }
-    let to = bed.node(index).name.clone();
-    let order = Switchover { to };
-    until("a switchover", || bed.client(boss.index).switchover(&order).ok());
-    bed.boss_after(&boss)
 }
 
 /// Waits until the hook of a node was called with this role as its latest call.
@@ -203,7 +191,7 @@ fn a_drain_waits_for_the_end_of_the_task_of_a_role() {
     bed.start_all().expect("started");
     let first = green(&mut bed, None);
     let (other, name) = ((first + 1) % 3, bed.node(first).name.clone());
-    make_boss(&mut bed, other);
+    bed.make_boss(other);
     task.runs_on(&bed, first, 0);
     // So no other member starts the task.
     assert_eq!(ctl(&bed, other, &["pause"]).0, Some(0));
@@ -218,7 +206,7 @@ fn a_role_ends_by_itself_if_the_elector_stands_still_before_another_member_gets_
     bed.start_all().expect("started");
     let first = green(&mut bed, None);
     // The elector of a boss would be replaced before another member gets the role.
-    make_boss(&mut bed, (first + 1) % 3);
+    bed.make_boss((first + 1) % 3);
     let count = task.runs_on(&bed, first, 0);
     let elector = bed.elector_of(first);
     kill(elector, Signal::SIGSTOP).expect("ours");
@@ -243,7 +231,7 @@ fn a_boss_whose_elector_stands_still_gets_its_role_back_from_the_next_boss() {
     let task = Task::of(&bed);
     bed.start_all().expect("started");
     let first = green(&mut bed, None);
-    let boss = make_boss(&mut bed, first);
+    let boss = bed.make_boss(first);
     let role = |bed: &Bed| {
         let status = bed.status_of(first);
         status.member(&boss.name).and_then(|member| member.role.clone()).expect("it has one")
@@ -266,7 +254,7 @@ fn a_role_of_a_server_whose_executor_stands_still_ends_before_another_member_get
     let first = green(&mut bed, None);
     let (other, name) = ((first + 1) % 3, bed.node(first).name.clone());
     // The permit of a boss has a limit of its own.
-    let boss = make_boss(&mut bed, other);
+    let boss = bed.make_boss(other);
     let count = task.runs_on(&bed, first, 0);
     kill(bed.node(first).executor().expect("it runs"), Signal::SIGSTOP).expect("ours");
     drain(&bed, other, &name).expect("two others are there");
@@ -290,7 +278,7 @@ fn a_role_ends_too_if_the_executor_stands_still_while_it_gives_the_role_up() {
     bed.start_all().expect("started");
     let first = green(&mut bed, None);
     let (other, name) = ((first + 1) % 3, bed.node(first).name.clone());
-    make_boss(&mut bed, other);
+    bed.make_boss(other);
     let count = task.runs_on(&bed, first, 0);
     // The worker would end the task by itself after some seconds.
     let ours = format!("{} {}", bed.node(first).executor().expect("it runs"), worker(&bed, first));
@@ -311,7 +299,7 @@ fn a_role_ends_too_if_the_executor_stands_still_after_a_failed_demote() {
     let task = Task::of(&bed);
     bed.start_all().expect("started");
     let first = green(&mut bed, None);
-    let (boss, name) = (make_boss(&mut bed, first), bed.node(first).name.clone());
+    let (boss, name) = (bed.make_boss(first), bed.node(first).name.clone());
     fs::write(bed.node(first).dir.join("fails"), "").expect("ours");
     until("a resignation", || bed.client(first).resign(&Resign { force: None }).ok());
     let next = bed.boss_after(&boss);

@@ -71,8 +71,7 @@ fn a_boss_whose_hooks_disk_hangs_demotes_in_time_when_it_is_cut_off() {
     let test = "a_boss_whose_hooks_disk_hangs";
     let Some((mut bed, disk)) = with_a_disk(test, HOOK) else { return };
     bed.start_all().expect("started");
-    let boss = bed.boss();
-    assert_eq!(boss.name, "alpha");
+    let boss = bed.make_boss(0);
     disk.set_stalled(true);
     // When a member returns, the boss calls its hooks (reassert), which would read the disk.
     bed.set_isolated(2, true);
@@ -97,8 +96,7 @@ fn a_server_whose_hooks_cannot_be_read_makes_way_for_one_whose_hooks_can() {
     let test = "a_server_whose_hooks_cannot_be_read";
     let Some((mut bed, disk)) = with_a_disk(test, HOOK) else { return };
     bed.start_all().expect("started");
-    let first = bed.boss();
-    assert_eq!(first.name, "alpha");
+    let first = bed.make_boss(0);
     bed.client(0).resign(&control::interface::Resign { force: None }).expect("two others could");
     let second = bed.boss_after(&first);
     bed.client(second.index)
@@ -132,7 +130,7 @@ fn a_hook_whose_content_cannot_be_read_is_demoted_with_its_copy() {
     let test = "a_hook_whose_content_cannot_be_read_is_demoted_with_its_copy";
     let Some((mut bed, disk)) = with_a_disk(test, TELLS) else { return };
     bed.start_all().expect("started");
-    let boss = bed.boss();
+    let boss = bed.make_boss(0);
     disk.set_content_stalled(true);
     demotes_in_time(&mut bed, &boss);
     assert!(bed.node(0).dir.join("demoted").exists(), "the hook was not called");
@@ -155,7 +153,7 @@ fn an_escalation_does_not_wait_for_a_disk_that_hangs() {
     );
     file.and_then(|mut file| file.write_all(lines.as_bytes())).expect("appended");
     bed.start_all().expect("started");
-    let boss = bed.boss();
+    let boss = bed.make_boss(0);
     disk.set_stalled(true);
     demotes_in_time(&mut bed, &boss);
     let isolated = bed.node(0).dir.join("isolated");
@@ -184,7 +182,7 @@ fn a_boss_whose_run_directory_hangs_demotes_in_time() {
     let test = "a_boss_whose_run_directory_hangs_demotes_in_time";
     let Some((mut bed, disk)) = with_a_directory_on_a_disk(test, "run") else { return };
     bed.start_all().expect("started");
-    let boss = bed.boss();
+    let boss = bed.make_boss(0);
     disk.set_frozen(true);
     let after = demotes_in_time(&mut bed, &boss);
     disk.set_frozen(false);
@@ -197,7 +195,7 @@ fn a_boss_whose_state_disk_hangs_demotes_in_time() {
     let test = "a_boss_whose_state_disk_hangs_demotes_in_time";
     let Some((mut bed, disk)) = with_a_directory_on_a_disk(test, "state") else { return };
     bed.start_all().expect("started");
-    let boss = bed.boss();
+    let boss = bed.make_boss(0);
     // Neither reads nor writes are answered.
     make_unreadable(&bed.node(0).dir.join("state/state"));
     disk.set_frozen(true);
@@ -240,7 +238,7 @@ fn certificates_and_configuration_on_a_disk_that_hangs_hold_nothing_up() {
     let test = "certificates_and_configuration_on_a_disk_that_hangs";
     let Some((mut bed, disk)) = with_configuration_on_a_disk(test) else { return };
     bed.start_all().expect("started");
-    let boss = bed.boss();
+    let boss = bed.make_boss(0);
     disk.set_stalled(true);
     // The reload reads all of them, and is refused in the end.
     let answer = bed.client(0).reload(true).expect("an answer");
@@ -267,8 +265,7 @@ fn a_crashed_boss_that_a_hanging_disk_holds_is_cleaned_up_after() {
 fn is_held_after(signal: Signal, test: &str) {
     let Some((mut bed, disk)) = with_configuration_on_a_disk(test) else { return };
     bed.start_all().expect("started");
-    let boss = bed.boss();
-    assert_eq!(boss.name, "alpha");
+    let boss = bed.make_boss(0);
     disk.set_stalled(true);
     let answer = bed.client(0).reload(true).expect("an answer");
     assert!(answer.to_string().contains("check the disk"), "{answer}");

@@ -67,8 +67,9 @@ fn a_failed_promote_is_named_with_hook_exit_status_and_output_on_all_members() {
     plan.election = "hold-off = \"10m\"".to_owned();
     plan.members[0].priority = 200;
     let mut bed = Bed::prepare(&plan);
-    does(&bed, 0, "promote", "echo no room; exit 3\n");
+    does(&bed, 0, "promote", ": >\"$d/tried\"; echo no room; exit 3\n");
     bed.start_all().expect("started");
+    bed.offer_job(0, "tried");
     let boss = bed.boss();
     let is_named =
         |text: &str| text.contains("50-job exited with status 3") && text.contains("no room");

@@ -10,7 +10,7 @@ fn the_time_of_day_of_the_boss_may_jump() {
     let Some(mut site) = with(3, Options { stepped: Some(0), ..Options::default() }) else {
         return;
     };
-    let boss = made_boss(&mut site, 0);
+    let boss = site.make_boss(0);
     for seconds in STEPS {
         site.step_clock(seconds);
         renewals(&mut site, &boss, 3);
@@ -26,7 +26,7 @@ fn a_voter_whose_time_of_day_jumps_can_take_over() {
     let Some(mut site) = with(3, Options { stepped: Some(0), ..Options::default() }) else {
         return;
     };
-    let boss = made_boss(&mut site, 1);
+    let boss = site.make_boss(1);
     for seconds in STEPS {
         site.step_clock(seconds);
         renewals(&mut site, &boss, 3);
@@ -41,18 +41,6 @@ fn a_voter_whose_time_of_day_jumps_can_take_over() {
     site.power_on(1);
     site.agree_on(&after);
     site.judge(Some(&after));
-}
-
-/// Makes this host the boss.
-fn made_boss(site: &mut Site, host: usize) -> harness::Acting {
-    let boss = site.boss();
-    if boss.index == host {
-        return boss;
-    }
-    let to = site.node(host).name.clone();
-    let switchover = control::interface::Switchover { to };
-    site.client(boss.index).switchover(&switchover).expect("it is ready");
-    site.boss_after(&boss)
 }
 
 /// Checks in the daemon's log that the change of the clock has reached it.

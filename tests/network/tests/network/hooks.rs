@@ -23,11 +23,15 @@ fn a_promote_that_hangs_is_ended_and_another_host_takes_over() {
     let mut site = Site::prepare(&plan, Options::default());
     site.hold(0, "promote", true);
     site.start_all().expect("started");
+    site.offer_job(0, "had-promote");
     let boss = site.boss();
     assert_ne!(boss.name, "alpha");
     site.answered_by(boss.index);
     let effects = site.judge(Some(&boss));
-    assert_eq!(effects[0].node, "alpha", "it was tried first, and taken back: {effects:?}");
+    assert!(
+        effects.iter().any(|it| it.node == "alpha"),
+        "it was tried, and taken back: {effects:?}"
+    );
     assert!(site.at_gate(0, "promote") > 0 && site.at_gate(0, "demote") > 0);
     // A hook that informs may still run, but not the one that hung.
     until("only the processes of bossd itself", || {
@@ -68,6 +72,7 @@ fn processes_of_a_failed_promote_in_another_session_are_killed() {
     let mut site = Site::prepare(&plan, Options::default());
     site.set_stray(0, true);
     site.start_all().expect("started");
+    site.offer_job(0, "stray.log");
     let boss = site.boss();
     assert_ne!(boss.name, "alpha");
     assert!(site.strays(0) > 0, "it never ran");
