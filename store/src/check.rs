@@ -2,13 +2,14 @@
 //! works on an object beside the record ([`Place::beside`](crate::Place::beside)), and deletes
 //! nothing.
 
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
 use data_encoding::HEXLOWER;
 use ring::rand::{SecureRandom, SystemRandom};
-use tokio::task::{JoinHandle, spawn_local, yield_now};
+use tokio::task::spawn_local;
 use tokio::time::{Instant, sleep};
 
 use crate::{Failure, Object, Store, Swap};
@@ -19,6 +20,8 @@ mod tests;
 /// How many writes are timed.
 const WRITES: usize = 10;
 pub const WRITERS: usize = 32;
+/// For the writers, and for the reads during a race.
+pub(crate) const CONNECTIONS: usize = WRITERS + 1;
 const RACES: usize = 20;
 /// Some stores accept one write a second, so that a race can end without a winner.
 const MOST_RACES: usize = 3 * RACES;
@@ -139,6 +142,29 @@ struct Race {
     tag: String,
     /// Why no writer knows that it has won. Such a race shows nothing: all writes may have landed.
     unconfirmed: Option<String>,
+}
+
+/// Reads during a race. A store may take several writes and confirm only the last one, and the others are
+/// visible only then.
+#[derive(Default)]
+struct RaceWatch {
+    seen: RefCell<Vec<Object>>,
+    is_over: Cell<bool>,
+}
+
+impl RaceWatch {
+    /// The check does not wait for these reads.
+    fn start<S: Store + 'static>(store: Rc<S>) -> Rc<Self> {
+        let watch = Rc::new(Self::default());
+        let shared = Rc::clone(&watch);
+        spawn_local(async move {
+            for _ in (0..LOOKS).take_while(|_| !shared.is_over.get()) {
+                let Ok(found) = store.read().await else { break };
+                shared.seen.borrow_mut().extend(found);
+            }
+        });
+        watch
+    }
 }
 
 impl<S: Store + 'static> Check<S> {
@@ -263,11 +289,11 @@ impl<S: Store + 'static> Check<S> {
         )))
     }
 
-    /// Reads once for each writer, so that no write waits for a connection. The results do not
+    /// Reads on many connections, so that no request of a race waits for one. The results do not
     /// matter.
     async fn open_connections(&self) {
         let read = |store: Rc<S>| spawn_local(async move { drop(store.read().await) });
-        let readers: Vec<_> = (0..WRITERS).map(|_| read(Rc::clone(&self.store))).collect();
+        let readers: Vec<_> = (0..CONNECTIONS).map(|_| read(Rc::clone(&self.store))).collect();
         for reader in readers {
             reader.await.expect("a reader does not panic");
         }
@@ -281,31 +307,17 @@ impl<S: Store + 'static> Check<S> {
             spawn_local(async move { store.swap(Some(&tag), &bytes).await })
         };
         let writers: Vec<_> = texts.iter().cloned().map(write).collect();
-        let meanwhile = self.watch(&writers).await;
+        let watch = RaceWatch::start(Rc::clone(&self.store));
         let mut results = Vec::new();
         for writer in writers {
             results.push(writer.await.expect("a writer does not panic"));
         }
+        watch.is_over.set(true);
         self.racers.push(results.iter().flatten().count());
         let after = self.read().await;
         // Two winners count even if that read has failed.
-        one_at_most(&texts, &results, meanwhile.iter().chain(after.iter().flatten()))?;
+        one_at_most(&texts, &results, watch.seen.take().iter().chain(after.iter().flatten()))?;
         judge(tag, &texts, &results, after?)
-    }
-
-    /// Reads during a race. A store may take several writes and confirm only the last one, and the
-    /// others are visible only now.
-    async fn watch<T>(&self, writers: &[JoinHandle<T>]) -> Vec<Object> {
-        // The writers are first, so that they get the open connections.
-        yield_now().await;
-        let mut seen = Vec::new();
-        for _ in 0..LOOKS {
-            if writers.iter().all(JoinHandle::is_finished) {
-                break;
-            }
-            seen.extend(self.store.read().await.ok().flatten());
-        }
-        seen
     }
 
     fn figures(mut self) -> Figures {

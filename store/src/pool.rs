@@ -18,8 +18,8 @@ use crate::tls::Tls;
 
 /// How long a connection is kept after its use.
 pub(crate) const KEEP: Duration = Duration::from_secs(60);
-/// As many connections are kept as the check of a store has writers. Otherwise there is only one.
-const MOST: usize = 32;
+/// As many connections are kept as the check of a store needs. Otherwise there is only one.
+const MOST: usize = crate::check::CONNECTIONS;
 /// The time after which the next address is tried beside those before, as in RFC 8305.
 const SLOW: Duration = Duration::from_millis(250);
 
