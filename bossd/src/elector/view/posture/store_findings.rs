@@ -49,6 +49,10 @@ pub(super) fn credentials_end(status: &Status) -> Option<(Level, String)> {
 /// receive this too.
 pub(super) fn unchecked(status: &Status) -> Option<(Level, String)> {
     let (member, store) = of(status).filter(|(_, store)| store.trouble.is_none())?;
+    // No check begins while the other server is lost.
+    if other_server(status).and_then(|other| status.member(other)).is_some_and(|it| !it.connected) {
+        return None;
+    }
     let (why, checked) = (store.check_overdue.as_ref()?, utc(store.checked_s?));
     let text = format!(
         "{} still votes for {}, but has passed no check since {checked}: {why}",
@@ -219,6 +223,18 @@ mod tests {
         assert!(reasons(&status).contains(text), "{}", reasons(&status));
         let told = super::super::of_this_node(&status);
         assert!(told.contains(&(Degraded, text.to_owned())), "{told:?}");
+    }
+
+    #[test]
+    fn an_overdue_check_is_told_while_the_store_votes_and_can_be_checked() {
+        let check_overdue = Some("504".to_owned());
+        let store = StoreStatus { checked_s: Some(1), check_overdue, ..StoreStatus::default() };
+        let unusable = status(StoreStatus { trouble: Some("403".to_owned()), ..store.clone() });
+        assert_eq!(unchecked(&unusable), None);
+        let mut status = status(store);
+        assert!(reasons(&status).contains("gamma still votes for beta"), "{}", reasons(&status));
+        status.members[0].connected = false;
+        assert_eq!(unchecked(&status), None);
     }
 
     #[test]
