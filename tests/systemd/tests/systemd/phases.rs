@@ -246,7 +246,11 @@ pub(crate) fn held(tree: &Tree, packages: &Packages, profile: &str) -> (Site, Ac
 
 /// Sets a fence window that is long enough on a busy machine. Call it before the first start.
 pub(crate) fn have_time(machine: &Machine, profile: &str) {
-    let timing = format!("[timing]\\nprofile = \"{profile}\"\\nfence-window = \"3s\"\\n");
+    set_window(machine, profile, "3s");
+}
+
+pub(crate) fn set_window(machine: &Machine, profile: &str, window: &str) {
+    let timing = format!("[timing]\\nprofile = \"{profile}\"\\nfence-window = \"{window}\"\\n");
     machine.done(&format!("printf '{timing}' >>/etc/boss/cluster.toml && bossd --check"));
 }
 
