@@ -146,7 +146,7 @@ impl Bed {
 
     /// Fails the test with the state and the last problems of each node. CI may show no more than this
     /// message.
-    fn give_up(&mut self, what: &str) -> ! {
+    pub(crate) fn give_up(&mut self, what: &str) -> ! {
         let mut lines = vec![what.to_owned()];
         for (index, seen) in self.seen().iter().enumerate() {
             let node = self.node(index);
@@ -160,7 +160,7 @@ impl Bed {
         in_vain(&lines.join("\n"))
     }
 
-    fn seen(&mut self) -> Vec<Seen> {
+    pub(crate) fn seen(&mut self) -> Vec<Seen> {
         let statuses = self.cluster.statuses().into_iter().enumerate();
         let seen = statuses.map(|(index, status)| {
             if self.cluster.node_mut(index).is_running() {
@@ -331,7 +331,7 @@ fn in_vain(what: &str) -> ! {
     panic!("waited {LIMIT_MS} ms in vain for: {what}")
 }
 
-fn poll<T>(longest_pause: Duration, mut found: impl FnMut() -> Option<T>) -> Option<T> {
+pub(crate) fn poll<T>(longest_pause: Duration, mut found: impl FnMut() -> Option<T>) -> Option<T> {
     let begun = boot_ms();
     loop {
         let found = found();
@@ -376,7 +376,7 @@ impl Drop for Bed {
 const LIMIT_MS: u64 = 30_000;
 const LIMITS_FOR_WORK: u32 = 6;
 const BETWEEN_LOOKS: Duration = Duration::from_millis(10);
-const LONGEST_PAUSE: Duration = Duration::from_millis(100);
+pub(crate) const LONGEST_PAUSE: Duration = Duration::from_millis(100);
 const LOG_LINES: usize = 60;
 const LAST_LINES: usize = 20;
 const LAST_PROBLEMS: usize = 4;

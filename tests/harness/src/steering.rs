@@ -4,47 +4,41 @@
 use control::client::PATIENCE;
 use control::interface::Switchover;
 
+use crate::bed::{LONGEST_PAUSE, poll};
 use crate::{Acting, Bed, agreed};
 
 impl Bed {
     /// Waits for a boss, and hands the job over to this node if it is another one.
     pub fn make_boss(&mut self, index: usize) -> Acting {
-        let mut boss = self.boss();
-        for _ in 0..HANDOVERS {
-            if boss.index != index {
-                self.order_switchover(index, &boss);
-                boss = self.boss_after(&boss);
-            }
-        }
-        assert_eq!(boss.index, index, "the job has not arrived after {HANDOVERS} switchovers");
-        boss
+        self.steer(index, |boss| boss.filter(|boss| boss.index == index).cloned())
     }
 
     /// The same for a node whose promote hangs or fails. Returns as soon as its hooks have created this
     /// file in its directory.
     pub fn offer_job(&mut self, index: usize, file: &str) {
         let file = self.node(index).dir.join(file);
-        let mut asked = 0;
-        for _ in 0..=HANDOVERS {
-            let other = self.until(&format!("{} or another boss", file.display()), |seen| {
-                let other = agreed(seen).filter(|boss| boss.index != index && boss.epoch > asked);
-                if file.exists() { Some(None) } else { other.map(Some) }
-            });
-            let Some(other) = other else { return };
-            self.order_switchover(index, &other);
-            asked = other.epoch;
-        }
-        panic!("no hook has created {}", file.display());
+        self.steer(index, |_| file.exists().then_some(()));
     }
 
-    /// Repeats the order while it is refused: the boss may not have heard the node yet.
-    fn order_switchover(&self, index: usize, boss: &Acting) {
+    /// Orders each other boss to hand over, until the job has `arrived`. An order that is refused is
+    /// repeated: the boss may not have heard the node yet.
+    fn steer<T>(&mut self, index: usize, arrived: impl Fn(Option<&Acting>) -> Option<T>) -> T {
         let order = Switchover { to: self.node(index).name.clone() };
-        crate::until(&format!("a switchover from {} to {}", boss.name, order.to), || {
-            self.node(boss.index).client(PATIENCE).ok()?.switchover(&order).ok()
+        let (mut ordered, mut refusal) = (0, None);
+        let found = poll(LONGEST_PAUSE, || {
+            let boss = agreed(&self.seen());
+            if let Some(found) = arrived(boss.as_ref()) {
+                return Some(found);
+            }
+            let boss = boss.filter(|boss| boss.index != index && boss.epoch > ordered)?;
+            match self.node(boss.index).client(PATIENCE).ok()?.switchover(&order) {
+                Ok(_) => ordered = boss.epoch,
+                Err(why) => refusal = Some(why.to_string()),
+            }
+            None
         });
+        found.unwrap_or_else(|| {
+            self.give_up(&format!("the job on {} (last refusal: {refusal:?})", order.to))
+        })
     }
 }
-
-/// A handover can end at a third node if the successor is slow.
-const HANDOVERS: usize = 2;

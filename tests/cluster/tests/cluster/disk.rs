@@ -266,7 +266,9 @@ fn a_command_is_refused_if_a_full_disk_would_cost_the_boss() {
     bed.agree_on(&boss);
     disk.empty(&bed, 1);
     bed.logged(1, "is no longer full");
-    let boss = bed.make_boss(0);
+    bed.agree_on(&boss);
+    bed.client(1).switchover(&Switchover { to: "alpha".to_owned() }).expect("it can at once");
+    let boss = bed.boss_after(&boss);
     bed.judge(Some(&boss));
 }
 

@@ -220,10 +220,9 @@ chmod 0755 slow /etc/boss/hooks.d/60-forgets /usr/local/sbin/isolate",
     keep_busy(machine, "2.5");
     loses_its_elector(&site, first.index);
     machine.logged("escalation-command succeeded after");
-    let second = site.boss_after(&first);
-    // It may have won again. Its promote would have failed with the old address still there.
     let has_address = machine.done("ip address show dev lo").contains("192.0.2.9");
-    assert_eq!(has_address, second.index == first.index);
+    let second = site.boss_after(&first);
+    assert!(!has_address || second.index == first.index, "only a new promote may bring it back");
     site.nobody_waited(&second);
     site.judge(Some(&second));
 }
