@@ -50,9 +50,7 @@ pub(super) fn credentials_end(status: &Status) -> Option<(Level, String)> {
 pub(super) fn unchecked(status: &Status) -> Option<(Level, String)> {
     let (member, store) = of(status).filter(|(_, store)| store.trouble.is_none())?;
     // No check begins while the other server is lost.
-    if other_server(status).and_then(|other| status.member(other)).is_some_and(|it| !it.connected) {
-        return None;
-    }
+    other_server(status)?;
     let (why, checked) = (store.check_overdue.as_ref()?, utc(store.checked_s?));
     let text = format!(
         "{} still votes for {}, but has passed no check since {checked}: {why}",
