@@ -111,7 +111,8 @@ fn a_check_refuses_a_key_that_an_ordinary_user_owns() {
     assert!(said.contains(&format!("chown root:root {}", key.display())), "{said}");
     // The same user checks the files of root, with a copy of the program that it can reach.
     let program = server.at("bossd");
-    fs::copy(bossd(), &program).expect("ours");
+    // A child of another test could inherit a file that this process writes: "Text file busy".
+    assert!(Command::new("cp").arg(bossd()).arg(&program).status().expect("it runs").success());
     for directory in ["..", ".", "tls"] {
         fs::set_permissions(server.at(directory), Permissions::from_mode(0o755)).expect("ours");
     }
