@@ -44,8 +44,9 @@ fn a_boss_with_a_busy_systemd_releases_its_address_and_services_in_time() {
     let Some((tree, packages)) = possible() else { return };
     let mut site = Site::configured(&tree, &packages);
     site.at_once(|machine| {
-        // With the default, which `busy_moments` tests, a stand-in has 250 ms for the units. A slow
-        // machine can need more. This window still ends long before systemd has time.
+        // With the default window, a stand-in has 250 ms for the units. A slow
+        // machine can need more. This window still ends long before the longest reload.
+        // `busy_moments` tests the default, but does not kill the main process.
         set_window(machine, "lan", "1500ms");
         install(machine, "20-address", ADDRESS);
         machine.done(HOST);
