@@ -85,9 +85,29 @@ impl Own {
     /// one.
     pub fn ids(&self, material: &TlsMaterial) -> Vec<u128> {
         let mut ids = self.cluster_ids.clone();
-        let found = cluster_ids(&material.ca.pem, &self.cluster, self.kind).unwrap_or_default();
+        let found = self.authorities(material);
         ids.extend(found.into_iter().filter(|id| !self.cluster_ids.contains(id)));
         ids
+    }
+
+    /// Returns the id of the cluster for each authority in ca.crt.
+    fn authorities(&self, material: &TlsMaterial) -> Vec<u128> {
+        cluster_ids(&material.ca.pem, &self.cluster, self.kind).unwrap_or_default()
+    }
+
+    /// Waits until ca.crt lacks one of the authorities of these files.
+    async fn drops_authority_of(&self, material: &TlsMaterial) {
+        let (trusted, mut files) = (self.authorities(material), self.tls.clone());
+        files.mark_changed();
+        while files.changed().await.is_ok() {
+            // Not borrowed for longer, because the election's thread would wait for that.
+            let present = files.borrow_and_update().clone();
+            let present = self.authorities(&present);
+            if !trusted.iter().all(|id| present.contains(id)) {
+                return;
+            }
+        }
+        std::future::pending::<()>().await;
     }
 
     pub fn hello(&self, ids: &[u128]) -> Hello {

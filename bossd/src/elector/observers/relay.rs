@@ -29,7 +29,7 @@ use crate::config::{Attach, NodeConfig};
 use crate::elector::allowance::Allowance;
 use crate::elector::http;
 use crate::elector::peers::hello::{self, Hello};
-use crate::elector::seed;
+use crate::tls::TlsMaterial;
 use crate::{clock, journal, sys};
 
 /// The name of the thread.
@@ -44,8 +44,6 @@ const BETWEEN_HANDSHAKES: Duration = Duration::from_millis(5);
 const BACKLOG: i32 = 1_024;
 /// How long an observer may take for its introduction, and to read what it is sent.
 const PATIENCE: Duration = Duration::from_secs(15);
-/// After a change of the authorities, each observer has to prove its identity again within this time.
-const RENEWS_WITHIN: Span = Span::from_secs(60);
 /// The pause after the system has refused a connection.
 const PAUSE: Duration = Duration::from_millis(100);
 /// The log lines about connections that are not accepted, and about the number of observers.
@@ -113,9 +111,22 @@ struct Office {
     own: Own,
     attached: Arc<Attached>,
     bulletins: watch::Sender<Arc<Bulletin>>,
-    /// The ids of the cluster. They change with the authorities, and then all observers connect again.
-    ids: Mutex<Arc<[u128]>>,
+    trust: Mutex<Arc<Trust>>,
     removed: watch::Sender<Removed>,
+}
+
+/// What follows from ca.crt. If it changes, all observers prove their identity again.
+#[derive(PartialEq)]
+struct Trust {
+    /// The ids of the cluster. That of a removed authority can stay among them.
+    ids: Vec<u128>,
+    authorities: Vec<u128>,
+}
+
+impl Trust {
+    fn of(own: &Own, material: &TlsMaterial) -> Self {
+        Self { ids: own.ids(material), authorities: own.authorities(material) }
+    }
 }
 
 /// The members that were removed.
@@ -140,9 +151,9 @@ pub(super) async fn serve(
     }
     let (mut composed, mut editor) = (own.composed.clone(), Editor::default());
     let (bulletins, _) = watch::channel(Arc::new(editor.last()));
-    let ids = Mutex::new(own.ids(&own.tls.borrow().clone()).into());
+    let trust = Mutex::new(Trust::of(&own, &own.tls.borrow().clone()).into());
     let (removed, _) = watch::channel(Removed::default());
-    let office = Arc::new(Office { own, attached, bulletins, ids, removed });
+    let office = Arc::new(Office { own, attached, bulletins, trust, removed });
     tokio::spawn(accept(listener, Arc::clone(&office)));
     let mut lines = Allowance::new(LINES, BETWEEN_LINES, clock::now());
     let mut logged = 0;
@@ -192,16 +203,17 @@ async fn accept(listener: tokio::net::TcpListener, office: Arc<Office>) {
                     "observers are served with the last certificate: {error}"
                 ),
             }
-            office.set_ids(office.own.ids(&material));
+            office.set_trust(Trust::of(&office.own, &material));
         }
         let Some(accepted) = accepted else { continue };
         let place = Arc::clone(&places).try_acquire_owned();
         match (accepted, place, &acceptor) {
             (Ok((stream, from)), Ok(place), Some(acceptor)) => {
                 let (acceptor, office) = (acceptor.clone(), Arc::clone(&office));
+                let trust = office.trust();
                 tokio::spawn(async move {
                     let _place = place;
-                    if let Err(end) = attend(stream, &acceptor, &office).await {
+                    if let Err(end) = attend(stream, &acceptor, trust, &office).await {
                         debug!("the connection of an observer at {from} has ended: {end}");
                     }
                 });
@@ -242,17 +254,22 @@ fn most_with(descriptors: u64) -> usize {
 struct Introduced {
     stream: TlsStream<TcpStream>,
     attach: AttachRequest,
-    /// The ids of the cluster at that time.
-    ids: Arc<[u128]>,
+    /// What its certificate was checked with.
+    trust: Arc<Trust>,
 }
 
-async fn attend(stream: TcpStream, acceptor: &TlsAcceptor, office: &Office) -> Result<(), End> {
+async fn attend(
+    stream: TcpStream,
+    acceptor: &TlsAcceptor,
+    trust: Arc<Trust>,
+    office: &Office,
+) -> Result<(), End> {
     // Each part of the news is one packet. A host that is lost is noticed with the next sign of life.
     // Errors have no consequence.
     let _ = stream.set_nodelay(true);
     let _ = SockRef::from(&stream).set_tcp_user_timeout(Some(PATIENCE));
     // Boxed, because it needs much more memory than what follows.
-    let introduction = timeout(PATIENCE, Box::pin(introduce(stream, acceptor, office)));
+    let introduction = timeout(PATIENCE, Box::pin(introduce(stream, acceptor, trust, office)));
     let mut observer = introduction.await.map_err(|_| End::Silent)??;
     let name = observer.attach.hello.node.clone();
     let (life, report) = (observer.attach.hello.incarnation, observer.attach.report.clone());
@@ -265,22 +282,22 @@ async fn attend(stream: TcpStream, acceptor: &TlsAcceptor, office: &Office) -> R
 async fn introduce(
     stream: TcpStream,
     acceptor: &TlsAcceptor,
+    trust: Arc<Trust>,
     office: &Office,
 ) -> Result<Introduced, End> {
-    let ids = office.ids();
     let mut stream = acceptor.accept(stream).await?;
     let certificate = security::certified(stream.get_ref().1)?;
     let frame = wire::read(&mut stream, MOST_FROM_OBSERVER).await?;
     let attach: AttachRequest = wire::body(&frame)?;
-    let checked = hello::check(&attach.hello, &certificate, &office.own.local(&ids));
+    let checked = hello::check(&attach.hello, &certificate, &office.own.local(&trust.ids));
     if let Err(why) = checked.and_then(|()| office.check_list(&attach.hello)) {
         wire::write(&mut stream, &wire::frame(kind::REFUSED, &why)).await?;
         stream.shutdown().await?;
         return Err(End::Refused(why));
     }
-    let own = office.own.hello(&ids);
+    let own = office.own.hello(&trust.ids);
     wire::write(&mut stream, &wire::frame(kind::ATTACHED, &own)).await?;
-    Ok(Introduced { stream, attach, ids })
+    Ok(Introduced { stream, attach, trust })
 }
 
 /// Sends the news, and takes the reports of the observer.
@@ -290,7 +307,7 @@ async fn tell(
     connection: u64,
     office: &Office,
 ) -> Result<(), End> {
-    let Introduced { stream, attach, ids } = observer;
+    let Introduced { stream, attach, trust } = observer;
     let mut bulletins = office.bulletins.subscribe();
     let mut removed = office.removed.subscribe();
     let (mut told, mut arrived, mut bytes) = (None, Vec::new(), [0_u8; 256]);
@@ -318,10 +335,9 @@ async fn tell(
         if silence.is_too_long(clock::now()) {
             return Err(End::Silent);
         }
-        if !Arc::ptr_eq(ids, &office.ids()) {
-            // Not all at once: an observer should keep its other connection meanwhile.
-            let later = Span::from_nanos(seed() % RENEWS_WITHIN.as_nanos());
-            if end.get_or_insert(clock::now().plus(later)).over_when_either(clock::now()) {
+        if !Arc::ptr_eq(trust, &office.trust()) {
+            let end = end.get_or_insert_with(|| clock::now().plus(security::time_to_renew()));
+            if end.over_when_either(clock::now()) {
                 return Err(End::Renewed);
             }
         }
@@ -355,14 +371,14 @@ async fn send(stream: &mut TlsStream<TcpStream>, frames: Vec<Arc<[u8]>>) -> Resu
 }
 
 impl Office {
-    fn ids(&self) -> Arc<[u128]> {
-        Arc::clone(&self.ids.lock().unwrap_or_else(PoisonError::into_inner))
+    fn trust(&self) -> Arc<Trust> {
+        Arc::clone(&self.trust.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
-    fn set_ids(&self, ids: Vec<u128>) {
-        let mut known = self.ids.lock().unwrap_or_else(PoisonError::into_inner);
-        if **known != *ids {
-            *known = ids.into();
+    fn set_trust(&self, trust: Trust) {
+        let mut known = self.trust.lock().unwrap_or_else(PoisonError::into_inner);
+        if **known != trust {
+            *known = trust.into();
         }
     }
 

@@ -3,12 +3,14 @@
 use std::sync::Arc;
 
 use control::identity::Identity;
+use election::Span;
 use rustls::client::Resumption;
 use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use rustls::sign::SingleCertAndKey;
 use rustls::{ClientConfig, CommonState, RootCertStore, ServerConfig};
 
 use super::wire::End;
+use crate::elector::seed;
 use crate::tls::{TlsError, TlsMaterial, identity, provider};
 
 /// The configuration of a member.
@@ -64,4 +66,12 @@ pub fn certified(connection: &CommonState) -> Result<Identity, End> {
         .map_err(|error| End::Refused(format!("its certificate cannot be used: {error}")))
 }
 
+/// Returns how long a connection lasts after a change of the authorities. Not all end at once: an observer
+/// should keep its other connection meanwhile.
+pub(super) fn time_to_renew() -> Span {
+    Span::from_nanos(seed() % RENEWS_WITHIN.as_nanos())
+}
+
+/// The manual promises a minute. A member notices the change and the end only with its signs of life.
+const RENEWS_WITHIN: Span = Span::from_secs(48);
 const ALPN: &[u8] = b"boss-observer";

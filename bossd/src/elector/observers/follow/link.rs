@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use control::identity::Identity;
+use election::Span;
 use rustls::ClientConfig;
 use rustls_pki_types::ServerName;
 use tokio::io::{AsyncRead, AsyncWrite, split};
@@ -17,6 +18,7 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
 use super::places::Ending;
+use crate::clock;
 use crate::elector::look_ups::LookUps;
 use crate::elector::observers::news::ALIVE;
 use crate::elector::observers::silence::OBSERVER_ALIVE;
@@ -24,6 +26,7 @@ use crate::elector::observers::wire::{self, AttachRequest, End, Report, kind};
 use crate::elector::observers::{Own, security};
 use crate::elector::peers::hello::{self, Hello};
 use crate::elector::peers::{Frame, MAX_FRAME};
+use crate::tls::TlsMaterial;
 
 /// How long a member may take to accept this observer. The next one may answer.
 const INTRODUCTION: Duration = Duration::from_secs(5);
@@ -31,6 +34,8 @@ const INTRODUCTION: Duration = Duration::from_secs(5);
 const CONNECTING: Duration = Duration::from_secs(4);
 /// After three signs of life that did not come, the member counts as lost.
 const SILENCE: Duration = Duration::from_nanos(3 * ALIVE.as_nanos());
+/// A member that drops an authority too has ended the connection after this time.
+const FOR_THE_MEMBER: Span = Span::from_secs(60);
 
 /// What a connection tells the follower.
 #[derive(Debug)]
@@ -68,18 +73,32 @@ impl Link {
     }
 
     async fn carry(&self) -> Result<(), End> {
-        let (stream, welcome) = self.attach_anywhere().await?;
+        // Not borrowed for longer, because the driver would wait for that.
+        let material = self.own.tls.borrow().clone();
+        let (stream, welcome) = self.attach_anywhere(&material).await?;
         self.tell(Heard::Attached { incarnation: welcome.incarnation }).await;
         let (mut arriving, mut leaving) = split(stream);
         // Neither is cancelled in the middle of a frame, except at the end of the connection.
         tokio::select! {
             end = self.hear(&mut arriving) => end,
             end = self.send_reports(&mut leaving) => end,
+            end = self.distrust(&material) => end,
         }
     }
 
+    /// Ends a connection that may depend on an authority that this server has dropped. A member that was
+    /// locked out that way does not end it.
+    async fn distrust(&self, material: &TlsMaterial) -> Result<(), End> {
+        self.own.drops_authority_of(material).await;
+        clock::pause(FOR_THE_MEMBER.plus(security::time_to_renew())).await?;
+        Err(End::Renewed)
+    }
+
     /// Tries each address. A refusal says more than the error of any other address.
-    async fn attach_anywhere(&self) -> Result<(TlsStream<TcpStream>, Hello), End> {
+    async fn attach_anywhere(
+        &self,
+        material: &TlsMaterial,
+    ) -> Result<(TlsStream<TcpStream>, Hello), End> {
         let mut errors = Vec::new();
         for listed in &self.addresses {
             let found = self.look_ups.addresses(listed).await.unwrap_or_else(|why| {
@@ -87,7 +106,7 @@ impl Link {
                 Vec::new()
             });
             for address in found {
-                match timeout(INTRODUCTION, Box::pin(self.attach(address))).await {
+                match timeout(INTRODUCTION, Box::pin(self.attach(address, material))).await {
                     Ok(Ok(attached)) => return Ok(attached),
                     Ok(Err(end)) => errors.push(end),
                     Err(_) => errors.push(End::Silent),
@@ -98,13 +117,14 @@ impl Link {
         Err(best.unwrap_or(End::Silent))
     }
 
-    async fn attach(&self, address: SocketAddr) -> Result<(TlsStream<TcpStream>, Hello), End> {
-        // Not borrowed for longer, because the driver would wait for that.
-        let material = self.own.tls.borrow().clone();
-        let client =
-            security::client(&material).map_err(|error| End::Refused(error.to_string()))?;
+    async fn attach(
+        &self,
+        address: SocketAddr,
+        material: &TlsMaterial,
+    ) -> Result<(TlsStream<TcpStream>, Hello), End> {
+        let client = security::client(material).map_err(|error| End::Refused(error.to_string()))?;
         let report = self.report.borrow().clone();
-        let (ids, has) = (self.own.ids(&material), self.has);
+        let (ids, has) = (self.own.ids(material), self.has);
         let attach = AttachRequest { hello: self.own.hello(&ids), has, report };
         introduce(address, Arc::new(client), &self.own, &ids, &self.member, &attach).await
     }

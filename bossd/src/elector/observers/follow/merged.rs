@@ -164,9 +164,9 @@ impl Merged {
 
     /// Handles news of a member. If they are about the leader, a heartbeat is due.
     pub fn hear(&mut self, member: &str, frame: Frame) -> Result<Vec<PeerEvent>, SchemaError> {
-        let had_lost_viewer = frame.kind != kind::PRESENCE || self.has_lost_viewer(member);
+        let had_viewer = frame.kind == kind::PRESENCE && self.has_viewer(member);
         let mut events = self.take(member, frame)?;
-        let loses_viewer = !had_lost_viewer && self.has_lost_viewer(member);
+        let loses_viewer = had_viewer && !self.has_viewer(member);
         events.extend(self.better_view(member, loses_viewer));
         Ok(events)
     }
@@ -178,8 +178,11 @@ impl Merged {
         report.is_some_and(|report| report.absent.iter().any(|absence| absence.name == other))
     }
 
-    fn has_lost_viewer(&self, member: &str) -> bool {
-        self.viewer.as_ref().is_some_and(|viewer| self.lacks(member, viewer))
+    /// Returns whether a member has reported a connection to the viewer. Only then can it lose it: its
+    /// first report after a start lacks all others.
+    fn has_viewer(&self, member: &str) -> bool {
+        self.sources.get(member).is_some_and(|source| source.presence.is_some())
+            && self.viewer.as_ref().is_some_and(|viewer| !self.lacks(member, viewer))
     }
 
     /// Lets the view of this member count if it knows a later leader than the present viewer: that one

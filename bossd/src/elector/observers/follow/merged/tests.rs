@@ -66,6 +66,12 @@ fn publishes(state: ClusterState) -> Frame {
     news(kind::STATE, "alpha", term, Message::Publish { state: Arc::new(state) })
 }
 
+/// The report of a member that has lost this one.
+fn without(name: &str) -> Frame {
+    let absent = vec![Absence { name: name.to_owned(), left: false, for_ms: None }];
+    Frame::new(kind::PRESENCE, PresenceReport { absent, ..PresenceReport::default() }.to_body())
+}
+
 /// Returns the message in an event.
 fn message(event: PeerEvent) -> Envelope {
     let PeerEvent::Received { peer, incarnation, frame } = event else { panic!("{event:?}") };
@@ -125,10 +131,6 @@ fn a_boss_that_has_ended_does_not_come_back_by_the_last_word_of_a_silent_member(
 fn a_member_that_the_other_one_has_lost_does_not_say_who_is_there() {
     let mut merged = merged();
     let mut views = |member: &str, frame: Frame| merged.hear(member, frame).expect("valid").len();
-    let without = |name: &str| {
-        let absent = vec![Absence { name: name.to_owned(), left: false, for_ms: None }];
-        Frame::new(kind::PRESENCE, PresenceReport { absent, ..PresenceReport::default() }.to_body())
-    };
     for (member, is_viewer) in [("alpha", 1), ("beta", 0)] {
         assert_eq!(views(member, leads("gamma", 5)), 0);
         assert_eq!(views(member, without("delta")), is_viewer);
@@ -141,6 +143,16 @@ fn a_member_that_the_other_one_has_lost_does_not_say_who_is_there() {
     assert_eq!(views("alpha", without("delta")), 0);
     assert_eq!(views("alpha", Frame::new(kind::NO_LEADER, Vec::new())), 0);
     assert_eq!(views("alpha", without("beta")), 0, "it is cut off");
+}
+
+#[test]
+fn the_first_report_of_a_restarted_member_does_not_make_the_boss_lost() {
+    let mut merged = merged();
+    let mut views = |member: &str, frame: Frame| merged.hear(member, frame).expect("valid").len();
+    views("alpha", leads("alpha", 5));
+    assert_eq!(views("alpha", without("delta")), 1);
+    views("beta", leads("alpha", 5));
+    assert_eq!(views("beta", without("alpha")), 0, "it is older than the connections of beta");
 }
 
 #[test]
