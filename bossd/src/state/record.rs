@@ -258,11 +258,9 @@ impl RecordText {
         let chain: Vec<_> =
             chain.map_err(|_| unsigned())?.into_iter().map(CertificateDer::from).collect();
         let leaf = chain.first().ok_or_else(unsigned)?;
-        // A record can be older than the end of the certificate.
-        let begin = dates(leaf).ok().and_then(|dates| u64::try_from(dates.not_before).ok());
-        let at = UnixTime::since_unix_epoch(Duration::from_secs(begin.ok_or_else(unsigned)?));
+        dates(leaf).map_err(|_| unsigned())?;
         let trusted = self.tls.authorities().map_err(|error| error.to_string())?;
-        let issuer = trusted.iter().find(|authority| issued(&chain, authority, at).is_ok());
+        let issuer = trusted.iter().find(|authority| was_ever_valid(&chain, authority));
         let issuer = issuer.ok_or(
             "no authority in ca.crt has issued the certificate of the server that wrote the record: \
              if the authority was replaced, put both into ca.crt, and reload",
@@ -325,6 +323,14 @@ fn promise_of(doc: PromiseDoc) -> Result<RecordPromise, SchemaError> {
         return Err(SchemaError::value("the promise of a record", span));
     }
     Ok(RecordPromise { to: node(&to)?, incarnation: Incarnation(incarnation.0), span })
+}
+
+/// A record can outlast the certificates of its writer. If they were valid together at any time, they were
+/// so when one of them began.
+fn was_ever_valid(chain: &[CertificateDer<'_>], authority: &CertificateDer<'_>) -> bool {
+    let begins = chain.iter().filter_map(|it| u64::try_from(dates(it).ok()?.not_before).ok());
+    let mut times = begins.map(|begin| UnixTime::since_unix_epoch(Duration::from_secs(begin)));
+    times.any(|at| issued(chain, authority, at).is_ok())
 }
 
 /// Returns the signed bytes. The context separates them from everything else that the key signs.

@@ -27,6 +27,25 @@ impl Authority {
         Self(CertifiedIssuer::self_signed(params, key).expect("an authority"))
     }
 
+    /// Returns the files of a node whose certificate is from an intermediate authority, and older than
+    /// the certificate of that authority.
+    pub(crate) fn issue_by_renewed_intermediate(cluster: &str, node: &str) -> TlsMaterial {
+        let authority = |from, name: &str| {
+            let mut params = params(from, 24 * HOUR);
+            params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+            params.distinguished_name.push(DnType::CommonName, name);
+            params
+        };
+        let key = || KeyPair::generate().expect("a key");
+        let root = CertifiedIssuer::self_signed(authority(-HOUR, "root"), key()).expect("a root");
+        let middle = CertifiedIssuer::signed_by(authority(-HOUR / 2, "middle"), key(), &root);
+        let middle = Self(middle.expect("an authority"));
+        let mut files = middle.issue(cluster, node);
+        files.certificate.pem.extend(middle.pem());
+        files.ca.pem = root.pem().into_bytes();
+        files
+    }
+
     pub(crate) fn certificate(&self) -> CertificateDer<'static> {
         self.0.der().clone()
     }

@@ -63,6 +63,15 @@ fn a_record_comes_back_also_when_the_certificate_of_its_writer_has_ended() {
 }
 
 #[test]
+fn a_record_comes_back_when_the_intermediate_authority_of_its_writer_was_renewed() {
+    let (alpha, record) =
+        (text(Authority::issue_by_renewed_intermediate("web", "alpha")), record());
+    assert!(alpha.issuer().is_some(), "bossd accepts these files");
+    let bytes = alpha.render(&record).expect("it can sign");
+    assert_eq!(alpha.parse(&bytes, &record.state), Ok(record));
+}
+
+#[test]
 fn a_new_server_knows_the_record_by_the_id_of_the_last_authority() {
     let (authority, record) = (Authority::new(), record());
     let with_ids = |node: &str, ids| RecordText { ids, ..text(authority.issue("web", node)) };
