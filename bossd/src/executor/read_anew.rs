@@ -77,11 +77,11 @@ pub(super) fn read_anew(
     let facts = tls_files::check(&config, &tls, &before.tls).map_err(|(error, restart)| {
         [Some(error.to_string()), restart].into_iter().flatten().collect::<Vec<_>>()
     })?;
-    let store = match store_files::for_reload(&config, before.store.as_ref()) {
-        Ok(files) => Some(files),
-        // The certificates were renewed, which must not wait for an operator.
-        Err(_) if only_certificates => None,
-        Err(why) => return Err(vec![why]),
+    let store = if only_certificates {
+        // The files may hold keys that are not valid yet.
+        None
+    } else {
+        Some(store_files::for_reload(&config, before.store.as_ref()).map_err(|why| vec![why])?)
     };
     let old_facts = before.tls.facts(UnixTime::now()).ok();
     let mut changes: Vec<Change> = differences

@@ -159,7 +159,7 @@ pub enum Part {
 pub struct Anew {
     pub sources: Sources,
     pub tls: TlsMaterial,
-    /// `None` if the files for a store cannot be read, and those in use stay.
+    /// `None` if only the certificates were read. The files for a store that are in use stay then.
     pub store: Option<StoreFiles>,
 }
 
