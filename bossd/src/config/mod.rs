@@ -64,7 +64,7 @@ pub use report::{present_members, report};
 pub use script::Script;
 pub use server::CONTROL_SOCKET;
 // There is a crate of this name too.
-pub use self::store::{LONGEST_LEASE, StoreConfig, has_store_key, store_of};
+pub use self::store::{LONGEST_LEASE, StoreConfig, dependent_store, has_store_key, store_of};
 pub use task::{Repeat, TaskConfig, TaskTime, format_every, no_such_task, parse_every};
 pub use written::{cluster_toml, cluster_toml_for};
 

@@ -116,7 +116,8 @@ pub(super) fn check_member(
 ) {
     let mut all = members.iter().zip(tables);
     let found = all.find(|((_, member), _)| member.address.is_store());
-    let Some(((name, member), table)) = found else { return };
+    // A cluster that runs has only one server while the other one is replaced.
+    let Some(((name, member), table)) = found.filter(|_| !problems.has_run) else { return };
     let at = table.place_of("address");
     if member.kind != Kind::Witness {
         let at = table.place_of("kind").or_else(|| at.clone());
@@ -153,51 +154,55 @@ pub(super) fn check_place(
     virtual_addresses: &[AddressConfig],
     problems: &mut Problems<'_>,
 ) {
-    for (table, head) in tables.iter().zip(heads) {
-        let (Some(name), Some(Address::Store(text))) = (&head.name, &head.address) else {
-            continue;
-        };
-        let Ok(place) = ::store::Place::parse(text) else { continue };
-        if place.program().is_some() {
-            continue;
-        }
-        let host = host_of(place.host());
-        if let Some(why) = shared_fate(&host, heads, virtual_addresses) {
-            let message = format!("{name} is on {host}, {why}");
-            let help = "use a store that works without these servers";
-            problems.add_near(table.place_of("address").as_ref(), Mistake::new(message, help));
-        }
+    if problems.has_run {
+        return;
+    }
+    let members = heads.iter().filter_map(|head| head.name.as_ref().zip(head.address.as_ref()));
+    let moving = virtual_addresses.iter().flat_map(|section| &section.addresses);
+    let moving: Vec<_> = moving.map(|address| address.ip).collect();
+    let is_store = |head: &Head| head.address.as_ref().is_some_and(Address::is_store);
+    if let Some(message) = dependent_store(&members.collect::<Vec<_>>(), &moving)
+        && let Some((table, _)) = tables.iter().zip(heads).find(|(_, head)| is_store(head))
+    {
+        let help = "use a store that works without these servers";
+        problems.add_near(table.place_of("address").as_ref(), Mistake::new(message, help));
     }
 }
 
-/// Returns why a store on this host is no independent vote.
-fn shared_fate(host: &str, heads: &[Head], addresses: &[AddressConfig]) -> Option<String> {
+/// Returns why the store among these members is no independent vote, if that is so.
+pub fn dependent_store(members: &[(&NodeId, &Address)], virtual_ips: &[IpAddr]) -> Option<String> {
+    let (name, address) = members.iter().find(|(_, address)| address.is_store())?;
+    let place = ::store::Place::parse(&address.to_string()).ok();
+    let host = host_of(place.filter(|place| place.program().is_none())?.host());
+    shared_fate(&host, members, virtual_ips).map(|why| format!("{name} is on {host}, {why}"))
+}
+
+fn shared_fate(host: &str, members: &[(&NodeId, &Address)], moving: &[IpAddr]) -> Option<String> {
     let ip = host.parse::<IpAddr>().ok().map(|ip| ip.to_canonical());
-    let on_loopback = |head: &Head| match &head.address {
-        Some(Address::Ip(address)) => address.ip().is_loopback(),
-        Some(Address::Host(name, _)) => name == LOCALHOST,
-        Some(Address::Store(_)) | None => false,
+    let on_loopback = |address: &Address| match address {
+        Address::Ip(address) => address.ip().is_loopback(),
+        Address::Host(name, _) => name == LOCALHOST,
+        Address::Store(_) => false,
     };
     if host == LOCALHOST || ip.is_some_and(|ip| ip.is_loopback()) {
         // A cluster on a single host is a trial.
-        let is_trial = heads.iter().any(on_loopback);
+        let is_trial = members.iter().any(|(_, address)| on_loopback(address));
         let why = "which is another host for each server: they would not share the record";
         return (!is_trial).then(|| why.to_owned());
     }
-    let is_there = |head: &&Head| match &head.address {
-        Some(Address::Ip(address)) => Some(address.ip()) == ip,
-        Some(Address::Host(name, _)) => name == host,
-        Some(Address::Store(_)) | None => false,
+    let is_there = |address: &Address| match address {
+        Address::Ip(address) => Some(address.ip()) == ip,
+        Address::Host(name, _) => name == host,
+        Address::Store(_) => false,
     };
-    if let Some(name) = heads.iter().find(is_there).and_then(|head| head.name.as_ref()) {
+    if let Some((name, _)) = members.iter().find(|(_, address)| is_there(address)) {
         return Some(format!(
             "which is {name}: when {name} is lost, so is the vote that the other server needs"
         ));
     }
-    let mut moving = addresses.iter().flat_map(|section| &section.addresses);
     let why = "a virtual address of the boss: when the boss is lost, so is the vote that the other \
                server needs";
-    moving.any(|address| Some(address.ip) == ip).then(|| why.to_owned())
+    moving.contains(&ip?).then(|| why.to_owned())
 }
 
 /// Returns the host in `HOST:PORT`.
@@ -213,7 +218,7 @@ pub(super) fn check_lease(
     table: &Table<'_>,
     problems: &mut Problems<'_>,
 ) {
-    if members.store().is_some() && timing.lease > LONGEST_LEASE {
+    if members.store().is_some() && timing.lease > LONGEST_LEASE && !problems.has_run {
         let message = format!(
             "lease is {}, but with a record in a store it must be at most {LONGEST_LEASE}",
             timing.lease

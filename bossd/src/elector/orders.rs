@@ -22,6 +22,7 @@ pub use order::{ClusterCommand, CommandReport, ForwardedOrder, core_command};
 pub use preview::Foreseen;
 pub(super) use warnings::MemberWarnings;
 
+use self::members::store_conflicts::useless_store;
 use self::members::{conflict, too_old};
 use self::old_voters::needs_upgrade;
 use self::order::{done, refusal};
@@ -257,7 +258,9 @@ impl Forwards {
         }
         let preview = &mut node.preview(now, &order);
         // Only the leader has the facts.
-        let hidden = warnings.hidden_job(&order, &before).filter(|_| preview.refused.is_none());
+        let useless = || useless_store(&order, &before.state, &warnings.virtual_ips);
+        let hidden = warnings.hidden_job(&order, &before).or_else(useless);
+        let hidden = hidden.filter(|_| preview.refused.is_none());
         let hidden = hidden.or_else(|| warnings.hidden_record(&order, &before));
         if let Some(refusal) = hidden.or_else(|| warnings.judge(&order, &before, preview)) {
             return CommandOutcome::Answered(Err(refusal));

@@ -146,6 +146,17 @@ mod tests {
     }
 
     #[test]
+    fn a_copy_has_the_store_while_the_second_server_of_a_pair_is_replaced() {
+        let (mut state, alpha) = (state(), NodeId::new("alpha"));
+        let tie = Address::Store("etcd:https://10.0.0.9:2379/web".to_owned());
+        let tie = Some(Member::new(tie, Kind::Witness, 0));
+        let members = state.members.with(&NodeId::new("tie"), tie).expect("valid");
+        state.members = members.with(&NodeId::new("beta"), None).expect("valid");
+        let copy = SettingsCopy::parse(&text(&IDS, "web", &state), &alpha).expect("a copy");
+        assert!(copy.cluster.expect("it is a member").state.members.store().is_some());
+    }
+
+    #[test]
     fn the_copy_is_beside_the_certificate_and_is_written_only_if_it_has_changed() {
         use std::os::unix::fs::MetadataExt;
 

@@ -53,6 +53,7 @@ impl Driver {
             servers.all(|(name, member)| !member.kind.votes() || is_here(name))
         };
         self.store.check_if_due(now, all_are_here);
+        self.store.read_if_alone(now, node);
         let is_full = |(boss, _)| self.background.has_full_disk(&boss);
         // Only the leader makes a new record.
         let is_missed = || {

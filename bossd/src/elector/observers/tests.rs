@@ -4,6 +4,7 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::sync::Arc;
 use std::time::Duration;
 
+use control::model::Presence;
 use election::{
     Address, ClusterId, ClusterState, Epoch, Incarnation, Kind, Member, Members, Message, Phase,
     Snapshot, Span, Version,
@@ -19,6 +20,7 @@ use crate::clock;
 use crate::config::with_observer;
 use crate::elector::look_ups::tests::here;
 use crate::elector::peers::MAX_FRAME;
+use crate::elector::peers::presence::{Absence, PresenceReport};
 use crate::elector::peers::wire::{FrameSender, decode_election};
 use crate::elector::view::explain::tests::{background, snapshot};
 use crate::tls::authority::Authority;
@@ -220,4 +222,27 @@ fn a_new_address_of_a_voter_is_told_at_once_because_it_may_be_the_next_boss() {
     };
     assert!(with(1, None).is_none(), "other changes wait for a second");
     assert!(with(2, Some(election::Address::Ip(([192, 0, 2, 9], 26_770).into()))).is_some());
+}
+
+#[test]
+fn a_voter_that_has_left_is_not_lost_when_the_observer_meets_it_first() {
+    let (mut known, gamma) = (background(Ok(())), NodeId::new("gamma"));
+    known.observers = Observers::new(Attach::Follows);
+    let absent = vec![Absence { name: gamma.to_string(), left: true, for_ms: None }];
+    known.learn_presence(NodeId::new("alpha"), PresenceReport { absent, ..Default::default() });
+    known.connected(&gamma);
+    let picture = known.paint(clock::now(), snapshot(), Vec::new());
+    assert_eq!(picture.status().member("gamma").expect("a member").presence, Some(Presence::Left));
+}
+
+#[tokio::test]
+async fn an_observer_notices_that_the_authority_of_a_connection_is_dropped() {
+    let mut served = Served::start();
+    let own = served.own("web-7", 9);
+    let (old, new) = (own.tls.borrow().clone(), Authority::new().pem());
+    let mut dropped = std::pin::pin!(own.drops_authority_of(&old));
+    for (pem, is_dropped) in [([&*new, &old.ca.pem].concat(), false), (new, true)] {
+        served.files.last().expect("of web-7").send_modify(|files| files.ca.pem = pem);
+        assert_eq!(timeout(Duration::ZERO, &mut dropped).await.is_ok(), is_dropped);
+    }
 }

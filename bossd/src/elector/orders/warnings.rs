@@ -6,6 +6,8 @@
 //! - A removal would hide that a demote has failed.
 //! - A record that this server cannot use may give its vote to another one.
 
+use std::net::IpAddr;
+
 use control::interface::{Refusal, RefusalKind};
 use election::{Command, Kind, MemberChange, NodeId, Preview, Snapshot};
 
@@ -19,11 +21,15 @@ const UNFIT: &str = "its disk is full or read-only";
 pub(in crate::elector) struct MemberWarnings {
     /// Their disk is likely to refuse the next write.
     pub(in crate::elector) full: Vec<NodeId>,
+    /// This server cannot use the store, although it may be connected to it.
+    pub(in crate::elector) lacks_store: bool,
     /// The other server of a pair cannot use the store.
     pub(in crate::elector) other_lacks_store: bool,
     /// They are connected, and raise an alarm of the level UNSAFE.
     pub(in crate::elector) alarmed: Vec<NodeId>,
     pub(in crate::elector) rival: Rival,
+    /// No store may have one of these addresses.
+    pub(in crate::elector) virtual_ips: Vec<IpAddr>,
 }
 
 impl MemberWarnings {
@@ -52,11 +58,13 @@ impl MemberWarnings {
                 let lacks_votes = self.lacks_votes(&full, leader).map(refused);
                 lacks_votes.or(unfit).or_else(|| lost().map(refused))?
             }
+            Command::Member(change) => {
+                lost().or_else(|| self.ends_quorum(change, &full, leader)).map(refused)?
+            }
             // These may wait for a vote, because a repair may need them.
-            Command::Undrain { .. }
-            | Command::Resume
-            | Command::Clear { .. }
-            | Command::Member(_) => lost().map(refused)?,
+            Command::Undrain { .. } | Command::Resume | Command::Clear { .. } => {
+                lost().map(refused)?
+            }
             _ => return None,
         };
         if matches!(command, Command::Resign { .. } | Command::Drain { .. }) {
@@ -94,6 +102,12 @@ impl MemberWarnings {
             Rival::Unread => {
                 Some(Refusal::new(RefusalKind::TryAgain, "this node has not read the store yet"))
             }
+            Rival::Readable => Some(Refusal::new(
+                RefusalKind::Refused,
+                "the record in the store can be read: another server may be the boss by it, or become \
+                 it. `bossctl status` says why this one cannot. Only if all other servers are off for \
+                 good, delete the record, and wait five seconds",
+            )),
             Rival::Found(why) => {
                 let text = format!(
                     "this cluster may have gone on without this server, and have a boss: the store has \
@@ -110,7 +124,7 @@ impl MemberWarnings {
     /// operator drains a server to stop it.
     pub(super) fn needed_vote(&self, command: &Command, leader: &Snapshot) -> Option<String> {
         let Command::Drain { node, .. } = command else { return None };
-        let (there, lost) = self.there_and_lost(leader);
+        let (there, lost) = self.there_and_lost(leader, *node != leader.me);
         let members = &leader.state.members;
         let is_needed = there.contains(&node) && there.len() <= members.quorum();
         // Otherwise there is no boss after the drain anyway, unless a lost server is only cut off.
@@ -124,9 +138,15 @@ impl MemberWarnings {
         })
     }
 
-    /// Returns the voters whose vote the leader has, and the others.
-    fn there_and_lost<'s>(&self, leader: &'s Snapshot) -> (Vec<&'s NodeId>, Vec<&'s NodeId>) {
+    /// Returns the voters whose vote the leader has, and the others. Whether it can use the store itself
+    /// matters only if it `stays` the leader.
+    fn there_and_lost<'s>(
+        &self,
+        leader: &'s Snapshot,
+        stays: bool,
+    ) -> (Vec<&'s NodeId>, Vec<&'s NodeId>) {
         let members = &leader.state.members;
+        let lacks_store = self.other_lacks_store || (stays && self.lacks_store);
         let is_there = |name: &&NodeId| {
             let is_store = members.store().is_some_and(|(store, _)| store == *name);
             let peer = leader.peers.iter().find(|it| it.node == **name && it.connected);
@@ -134,15 +154,48 @@ impl MemberWarnings {
             // One with another state directory has no vote.
             let is_connected = peer
                 .is_some_and(|it| it.incarnation.zip(bound).is_none_or(|(it, bound)| it == bound));
-            **name == leader.me || (is_connected && !(is_store && self.other_lacks_store))
+            **name == leader.me || (is_connected && !(is_store && lacks_store))
         };
         members.voting().partition(is_there)
+    }
+
+    /// Returns the reason if this change ends a working vote without which it cannot be stored. It could not
+    /// be undone either. Other changes may wait for a vote, because a repair may need them.
+    fn ends_quorum(
+        &self,
+        change: &MemberChange,
+        full: &[&NodeId],
+        leader: &Snapshot,
+    ) -> Option<String> {
+        let members = &leader.state.members;
+        let (node, quorum) = match change {
+            MemberChange::Remove { node }
+            | MemberChange::SetKind { node, kind: Kind::Observer } => {
+                (node, members.with(node, None).ok()?.quorum())
+            }
+            // N9: the record at the new address has no vote at first.
+            MemberChange::SetAddress { node, address } if address.is_store() => {
+                (node, members.quorum())
+            }
+            _ => return None,
+        };
+        let works = leader.peers.iter().any(|peer| peer.node == *node && peer.connected);
+        let others = self.there_and_lost(leader, true).0.into_iter().filter(|it| *it != node);
+        let (unable, able): (Vec<_>, Vec<_>) = others.partition(|it| full.contains(it));
+        let is_needed = works && members.has_vote(node) && !full.contains(&node);
+        (is_needed && able.len() < quorum && !unable.is_empty()).then(|| {
+            format!(
+                "the disk of {} is full or read-only, so this change cannot be stored without the vote \
+                 of {node}, which it ends. Repair that first",
+                joined(&unable)
+            )
+        })
     }
 
     /// Returns the reason if the voters that can write are no quorum, and some have a full disk.
     fn lacks_votes(&self, full: &[&NodeId], leader: &Snapshot) -> Option<String> {
         let members = &leader.state.members;
-        let (there, lost) = self.there_and_lost(leader);
+        let (there, lost) = self.there_and_lost(leader, !full.contains(&&leader.me));
         let (full, able): (Vec<_>, Vec<_>) = there.into_iter().partition(|it| full.contains(it));
         if able.len() >= members.quorum() || full.is_empty() {
             return None;

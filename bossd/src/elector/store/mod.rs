@@ -5,6 +5,7 @@ mod fitness;
 mod program;
 mod remote;
 mod report;
+mod rival;
 mod seat;
 mod signature;
 mod thread;
@@ -172,6 +173,15 @@ impl StoreMember {
             self.order(StoreWork::Check);
         } else if seat.fitness.is_at_rest() && seat.trial.begins(now) {
             self.order(StoreWork::TryWrite);
+        }
+    }
+
+    /// M7: has the record read while this server has neither a proxy nor a connection to another voter.
+    pub(in crate::elector) fn read_if_alone(&mut self, now: Moment, node: &Node) {
+        let is_here = |name: &NodeId| *name != self.me && node.is_connected(name);
+        let is_alone = || !node.state().members.voting().any(is_here);
+        if self.seat.as_mut().is_some_and(|seat| seat.begins_read(now, is_alone)) {
+            self.order(StoreWork::Read(Arc::clone(node.state())));
         }
     }
 

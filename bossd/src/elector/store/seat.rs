@@ -1,14 +1,15 @@
 //! What this server has for one member that is a store. Another address or name gets a new seat.
 
 use ::store::Expiry;
-use election::{Moment, Node, NodeId, Proxy, StoreAnswer, StoreRequest, StoreView};
+use election::{Moment, Node, NodeId, Proxy, Span, StoreAnswer, StoreRequest, StoreView};
 use tracing::{info, warn};
 
 use super::fitness::Fitness;
 use super::report::LoggedState;
+use super::rival::RivalWatch;
 use super::signature::SignatureWait;
 use super::thread::{Origin, StoreResult};
-use super::trial::WriteTrial;
+use super::trial::{TrialResult, WriteTrial};
 use crate::elector::view::store_status::{Rival, StoreFacts};
 use crate::tls::AuthorityId;
 use crate::{clock, journal};
@@ -25,7 +26,7 @@ pub(super) struct Seat {
     pub(super) is_unborn: bool,
     /// The last answer showed no record at all, although the cluster knows one.
     is_missing: bool,
-    rival: Rival,
+    rivals: RivalWatch,
     signature: SignatureWait,
     /// Since when each report has had a trouble, in seconds since 1970.
     failing_since_s: Option<u64>,
@@ -45,7 +46,7 @@ impl Seat {
             trial: WriteTrial::default(),
             is_unborn: false,
             is_missing: false,
-            rival: Rival::Unread,
+            rivals: RivalWatch::new(),
             signature: SignatureWait::default(),
             failing_since_s: None,
             expiry: None,
@@ -70,21 +71,13 @@ impl Seat {
                 if let Origin::Issued(issuer) = origin {
                     self.signature.answered(id, issuer);
                 }
-                self.rival = match (&answer, std::mem::take(&mut self.rival)) {
-                    (StoreAnswer::Strange { why, .. }, _) if origin == Origin::Rival => {
-                        Rival::Found(why.clone())
-                    }
-                    (
-                        StoreAnswer::Changed | StoreAnswer::Failed { .. },
-                        found @ Rival::Found(_),
-                    ) => found,
-                    _ => Rival::None,
-                };
+                self.rivals.answered(&answer, origin);
                 self.look_at(node, &answer);
                 if let Some(proxy) = &mut self.proxy {
                     proxy.handle_answer(now, node, id, answer);
                 }
             }
+            StoreResult::Read(answer, origin) => self.rivals.has_read(now, &answer, origin),
             StoreResult::Opened(expiry) => self.expiry = expiry,
             StoreResult::Recalled(verdict) => {
                 if verdict.is_some() {
@@ -93,6 +86,10 @@ impl Seat {
                 self.fitness.recalled(verdict);
             }
             StoreResult::Tried(result) => {
+                if let (TrialResult::CannotRead, Some(proxy)) = (&result, &mut self.proxy) {
+                    // Its last read may have left before a reload, with the old keys.
+                    proxy.read_within(Span::ZERO, now);
+                }
                 self.trial.ended(now, result.in_time_for(&node.state().timing));
             }
             StoreResult::Checked(result) => {
@@ -116,6 +113,12 @@ impl Seat {
         } else if self.proxy.is_none() {
             self.proxy = Some(Proxy::new(node, &self.store, crate::elector::seed()));
         }
+    }
+
+    /// M7: begins a read of the record if one is due, and the check has left this seat without a proxy.
+    pub(super) fn begins_read(&mut self, now: Moment, is_alone: impl FnOnce() -> bool) -> bool {
+        let has_failed = self.fitness.trouble().is_some() || self.fitness.unfit().is_some();
+        has_failed && self.rivals.begins_read(now, is_alone())
     }
 
     /// Returns whether a signature of this authority has yet to be seen. An unfit store is never read.
@@ -159,6 +162,11 @@ impl Seat {
 
     /// Returns what the status shows. `trouble` is what an operator has to correct first.
     pub(super) fn report(&mut self, now: Moment, trouble: Option<String>) -> StoreFacts {
+        let rival = match self.rivals.rival() {
+            // This server cannot ask the store at all.
+            Rival::Unread if trouble.is_some() => Rival::None,
+            rival => rival.clone(),
+        };
         let mut view = self.proxy.as_ref().map_or_else(StoreView::default, |proxy| proxy.view(now));
         let unknown = || self.fitness.trouble().map(str::to_owned);
         // A leader that uses the record writes it all the time.
@@ -171,11 +179,6 @@ impl Seat {
         let since = |_| self.failing_since_s.unwrap_or_else(clock::wall_s);
         let failing_since_s = view.trouble.as_ref().map(since);
         self.failing_since_s = failing_since_s;
-        let cannot_read = view.trouble.is_some() || unfit.is_some();
-        let rival = match &self.rival {
-            Rival::Unread if cannot_read => Rival::None,
-            rival => rival.clone(),
-        };
         let mut facts = StoreFacts {
             view,
             unfit,

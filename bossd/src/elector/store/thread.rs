@@ -42,6 +42,8 @@ pub(super) enum StoreWork {
     Check,
     /// Find out whether this server may write.
     TryWrite,
+    /// Read the record without a proxy. The state is that of the node.
+    Read(Arc<ClusterState>),
     /// Carry out a request of the proxy. `state` is that of the node.
     Ask { request: StoreRequest, state: Arc<ClusterState> },
 }
@@ -86,6 +88,8 @@ pub(in crate::elector) struct StoreNews {
 pub(super) enum StoreResult {
     /// The answer to the request with this id.
     Answer(u64, StoreAnswer, Origin),
+    /// The answer to a read without a proxy.
+    Read(StoreAnswer, Origin),
     /// Other credentials are in use, which state this end.
     Opened(Option<Expiry>),
     Recalled(Option<FitnessResult>),
@@ -98,6 +102,8 @@ pub(super) enum StoreResult {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Origin {
     Unknown,
+    /// It cannot be read.
+    Unreadable,
     /// The object is a [rival](NoRecord::is_rival).
     Rival,
     /// A voter has signed it with a certificate of this authority.
@@ -181,19 +187,26 @@ impl OpenRecord {
                 (Ok(object), Ok(record)) => try_write(&object, record).await,
                 _ => TrialResult::CannotRead,
             }),
+            StoreWork::Read(state) => {
+                let (answer, origin) = self.ask(StoreOrder::Read, &state).await;
+                StoreResult::Read(answer, origin)
+            }
             StoreWork::Ask { request: StoreRequest { id, order }, state } => {
-                let (mut answer, origin) = match &self.object {
-                    Ok(object) => ask(object, &self.access.text, order, &state).await,
-                    Err(why) => (StoreAnswer::Failed { why: why.clone() }, Origin::Unknown),
-                };
-                if let (StoreAnswer::Strange { why, .. }, Some(end)) =
-                    (&mut answer, &self.access.beside)
-                {
-                    *why = format!("{why} (in shadow mode, its key ends with {end})");
-                }
+                let (answer, origin) = self.ask(order, &state).await;
                 StoreResult::Answer(id, answer, origin)
             }
         }
+    }
+
+    async fn ask(&self, order: StoreOrder, state: &ClusterState) -> (StoreAnswer, Origin) {
+        let (mut answer, origin) = match &self.object {
+            Ok(object) => ask(object, &self.access.text, order, state).await,
+            Err(why) => (StoreAnswer::Failed { why: why.clone() }, Origin::Unreadable),
+        };
+        if let (StoreAnswer::Strange { why, .. }, Some(end)) = (&mut answer, &self.access.beside) {
+            *why = format!("{why} (in shadow mode, its key ends with {end})");
+        }
+        (answer, origin)
     }
 
     async fn recall(&self, helpers: &Helpers) -> Option<FitnessResult> {
@@ -258,7 +271,7 @@ async fn ask(
                     }
                 }
             }
-            Err(failure) => failed(failure),
+            Err(failure) => return (failed(failure), Origin::Unreadable),
         },
         StoreOrder::Swap { expected, record } => {
             let bytes = match text.render(&record) {

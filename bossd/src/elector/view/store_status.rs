@@ -40,14 +40,16 @@ pub struct StoreFacts {
     pub credentials_warning: Option<String>,
 }
 
-/// M7: whether the store has a record that this server cannot use, but another one perhaps.
+/// M7: whether the store has a record by which another server could be the boss.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub enum Rival {
     /// None is known.
     #[default]
     None,
-    /// The first read is still to come.
+    /// A read is still to come.
     Unread,
+    /// A voter has written it. It may have no vote for this server.
+    Readable,
     /// Why this server could not use the last object that it has read.
     Found(String),
 }

@@ -40,6 +40,11 @@ pub(crate) fn with_s3_keys(bed: &Bed) {
     with_credentials(bed, &format!("aws_access_key_id = boss\naws_secret_access_key = {SECRET}\n"));
 }
 
+/// These keys may not write.
+pub(crate) fn with_reader_keys(bed: &Bed) {
+    with_credentials(bed, &format!("aws_access_key_id = {READER}\naws_secret_access_key = x\n"));
+}
+
 pub(crate) fn with_credentials(bed: &Bed, text: &str) {
     for index in 0..bed.size() {
         let file = bed.node(index).dir.join("store.key");
@@ -329,7 +334,7 @@ fn a_boss_with_a_full_disk_hands_over_only_if_the_other_server_has_the_store() {
     until_answer(&bed, "tie is lost");
     store.set(Mood::Good);
     until_answer(&bed, "beta would take over");
-    with_credentials(&bed, &format!("aws_access_key_id = {READER}\naws_secret_access_key = x\n"));
+    with_reader_keys(&bed);
     assert!(reload(&bed, 1).taken);
     until_answer(&bed, "tie is lost");
     with_s3_keys(&bed);
@@ -339,6 +344,41 @@ fn a_boss_with_a_full_disk_hands_over_only_if_the_other_server_has_the_store() {
     let after = bed.boss_after(&boss);
     assert_eq!(after.name, "beta");
     bed.judge(Some(&after));
+}
+
+#[test]
+fn the_store_cannot_be_removed_or_moved_while_the_other_server_has_a_full_disk() {
+    let store = StoreServer::start();
+    let mut bed = prepare(&store.address("web"));
+    let Some(disk) = SmallDisk::of_state(&bed, 1) else {
+        return println!("SKIPPED the_store_cannot_be_removed_or_moved: no right to mount");
+    };
+    with_s3_keys(&bed);
+    bed.start_all().expect("started");
+    ready(&mut bed);
+    bed.make_boss(0);
+    ready(&mut bed);
+    same_version(&mut bed);
+    disk.fill(&bed, 1);
+    until("that the boss knows of the disk", || {
+        ctl(&bed, 0, &["resign", "--dry-run"]).1.contains("its disk is full").then_some(())
+    });
+    let other = store.address("other");
+    for command in [&["member", "remove", TIE][..], &["member", "set-address", TIE, &other]] {
+        let (code, said) = ctl(&bed, 0, command);
+        assert!(code == Some(1) && said.contains("without the vote of tie"), "{said}");
+    }
+}
+
+#[test]
+fn a_file_without_the_store_cannot_make_the_lease_too_long_for_it() {
+    let (_store, bed, boss) = start();
+    let text = fs::read_to_string(bed.node(boss.index).config()).expect("a file");
+    let text = harness::observers::without(&text, &[TIE]);
+    let file = bed.dir().join("next.toml");
+    fs::write(&file, text.replace("[timing]", "[timing]\nlease = \"20s\"")).expect("written");
+    let (code, said) = ctl(&bed, boss.index, &["apply", "--yes", file.to_str().expect("plain")]);
+    assert!(code == Some(1) && said.contains("it can be at most 14"), "{said}");
 }
 
 #[test]

@@ -6,11 +6,13 @@ use std::{fs, io};
 use bossctl::ca;
 use control::model::Status;
 use harness::certificate::issue_between;
-use harness::store::{Mood, READER, RECORD_READER, StoreServer, TIE};
+use harness::store::{Mood, RECORD_READER, StoreServer, TIE};
 use harness::{Bed, until};
 
 use crate::hooks_under_fire::ctl;
-use crate::pair::{prepare, promises, ready, start, tie, with_credentials, with_s3_keys};
+use crate::pair::{
+    prepare, promises, ready, start, tie, with_credentials, with_reader_keys, with_s3_keys,
+};
 use crate::reloading::reload;
 use crate::renewing::let_sign;
 use crate::steps::{all_say, nobody_acts, replace_authority_by_hand, restart, stop_all};
@@ -23,7 +25,7 @@ fn credentials_that_would_prevent_a_failover_are_noticed_at_once() {
     let (code, said) = ctl(&bed, follower, &["reload", "--wait"]);
     assert!(code == Some(1) && said.contains("store.key: line 1"), "{said}");
 
-    with_credentials(&bed, &format!("aws_access_key_id = {READER}\naws_secret_access_key = x\n"));
+    with_reader_keys(&bed);
     assert!(reload(&bed, follower).taken);
     let alarm = format!("{} cannot use {TIE}: since 2", bed.node(follower).name);
     let is_alarm = |text: &String| text.contains(&alarm) && text.contains(" UTC, a write fails");
@@ -89,6 +91,70 @@ fn a_store_that_ignores_conditions_gets_no_vote() {
     let logged = bed.logged(boss.index, "tie cannot be a witness");
     assert!(logged.contains(why), "{logged}");
     assert_eq!(store.count("PUT web"), 0, "only the check writes, beside the record");
+    bed.judge(Some(&boss));
+}
+
+/// M7: the other server leads by the record behind a cut link.
+#[test]
+fn a_server_that_could_not_check_the_store_founds_no_cluster_beside_the_record() {
+    let (store, mut bed, boss) = start();
+    let other = 1 - boss.index;
+    bed.host_dies(other);
+    fs::remove_file(bed.node(other).dir.join("state/store.json")).expect("it has checked");
+    with_reader_keys(&bed);
+    bed.set_isolated(other, true);
+    bed.start_node(other).expect("started");
+    bed.logged(other, "tie has no vote for this server");
+    founds_only_without_the_record(&store, &mut bed, other);
+}
+
+/// M7: the other server could return, and win by the record.
+#[test]
+fn a_server_that_may_only_read_the_record_founds_no_cluster_beside_it() {
+    let (store, mut bed, boss) = start();
+    let other = 1 - boss.index;
+    with_reader_keys(&bed);
+    assert!(reload(&bed, other).taken);
+    bed.host_dies(boss.index);
+    // These are refused, so that the store counts as lost.
+    promises(&store, 4);
+    founds_only_without_the_record(&store, &mut bed, other);
+}
+
+#[test]
+fn the_last_server_of_a_pair_founds_a_cluster_if_it_cannot_check_a_lost_store() {
+    let (store, mut bed, boss) = start();
+    let other = bed.node(1 - boss.index).name.clone();
+    bed.host_dies(1 - boss.index);
+    let order = |bed: &Bed, command: &[&str]| {
+        until(&command.join(" "), || (ctl(bed, boss.index, command).0 == Some(0)).then_some(()));
+    };
+    order(&bed, &["member", "remove", &other]);
+    bed.host_dies(boss.index);
+    store.set(Mood::Away);
+    fs::remove_file(bed.node(boss.index).dir.join("state/store.json")).expect("it has checked");
+    bed.start_node(boss.index).expect("started");
+    order(&bed, &["force-new-cluster", "--confirm", "test"]);
+    let next = bed.boss_after(&boss);
+    bed.judge(Some(&next));
+}
+
+fn founds_only_without_the_record(store: &StoreServer, bed: &mut Bed, index: usize) {
+    let found = |bed: &Bed| ctl(bed, index, &["force-new-cluster", "--confirm", "test"]);
+    until("a refusal for the record", || {
+        let (code, said) = found(bed);
+        assert_ne!(code, Some(0), "{said}");
+        said.contains("another server may be the boss by it").then_some(())
+    });
+    if bed.node_mut(1 - index).is_running() {
+        bed.host_dies(1 - index);
+    }
+    until("a new cluster", || {
+        // A write of the other server may still be under way.
+        store.delete("web");
+        (found(bed).0 == Some(0)).then_some(())
+    });
+    let boss = bed.boss();
     bed.judge(Some(&boss));
 }
 
@@ -302,12 +368,14 @@ fn the_old_authority_stays_until_the_record_is_signed_anew() {
 }
 
 #[test]
-fn a_deleted_record_does_not_hold_up_the_replacement_of_the_authority() {
+fn a_deleted_record_and_staged_keys_do_not_hold_up_the_replacement_of_the_authority() {
     let (store, mut bed, boss) = start();
     let (follower, authority) = (1 - boss.index, bed.dir().join("ca"));
     let_sign(&bed, follower, &authority);
     store.delete("web");
     assert!(reload(&bed, follower).taken);
+    // Only an operator's reload takes these, and not the renewal of a certificate.
+    with_reader_keys(&bed);
     ca::replace(&authority, &mut io::sink()).expect("made");
     bed.logged(follower, "the authority is replaced");
     assert_eq!(ready(&mut bed), boss);

@@ -1,9 +1,12 @@
-//! Changes of members while one of them is a record in a store: the third vote of exactly two servers.
+//! Changes while a member is a record in a store: the third vote of exactly two servers. What cluster.toml
+//! may not say, no command may do, because bossd writes such files for servers that join.
+
+use std::net::IpAddr;
 
 use control::interface::{Refusal, RefusalKind};
-use election::{ClusterState, Kind, Member, MemberChange, NodeId};
+use election::{ClusterState, Command, Kind, Member, MemberChange, NodeId};
 
-use crate::config::LONGEST_LEASE;
+use crate::config::{LONGEST_LEASE, dependent_store};
 
 /// Returns why the leader cannot make this change, or `None` if a store does not prevent it.
 pub(super) fn conflict(change: &MemberChange, state: &ClusterState) -> Option<Refusal> {
@@ -22,7 +25,7 @@ pub(super) fn conflict(change: &MemberChange, state: &ClusterState) -> Option<Re
             })
         }
         MemberChange::SetKind { node, kind } if is_store(node) => {
-            (*kind == Kind::Voter).then(|| no_server(node))
+            (*kind != Kind::Witness).then(|| no_server(node))
         }
         MemberChange::Add { node, kind, .. } | MemberChange::SetKind { node, kind } => {
             third_server(node, *kind, state)
@@ -30,6 +33,39 @@ pub(super) fn conflict(change: &MemberChange, state: &ClusterState) -> Option<Re
         MemberChange::Remove { .. } => None,
     };
     why.map(|why| Refusal::new(RefusalKind::Refused, why))
+}
+
+/// Returns why the store would be of no use after this command: for its place, or for the lease.
+pub(in crate::elector) fn useless_store(
+    command: &Command,
+    state: &ClusterState,
+    virtual_ips: &[IpAddr],
+) -> Option<Refusal> {
+    let why = match command {
+        Command::Member(
+            MemberChange::Add { node, address, .. } | MemberChange::SetAddress { node, address },
+        ) => {
+            let mut all: Vec<_> =
+                state.members.iter().map(|(name, it)| (name, &it.address)).collect();
+            let before = dependent_store(&all, virtual_ips);
+            all.retain(|(name, _)| *name != node);
+            all.push((node, address));
+            // An older fault must not hold up other changes.
+            let why =
+                dependent_store(&all, virtual_ips).filter(|it| Some(it) != before.as_ref())?;
+            format!("{why}. Use a store that works without these servers")
+        }
+        Command::Apply(new) if new.timing.lease > LONGEST_LEASE.max(state.timing.lease) => {
+            let (store, _) = state.members.store()?;
+            format!(
+                "the lease would be {}, but with a record in a store it can be at most \
+                 {LONGEST_LEASE}: make it shorter, or first run `bossctl member remove {store}`",
+                new.timing.lease
+            )
+        }
+        _ => return None,
+    };
+    Some(Refusal::new(RefusalKind::Refused, why))
 }
 
 /// Returns why a server cannot be of this kind beside a store, or `None` if it can.
@@ -53,9 +89,9 @@ fn new_store(node: &NodeId, kind: Kind, state: &ClusterState) -> Option<String> 
     let (servers, lease) = (servers_with_vote(state).count(), state.timing.lease);
     if let Some((store, _)) = state.members.store().filter(|(store, _)| *store != node) {
         Some(format!("{store} is a record in a store already, and there can be only one"))
-    } else if kind == Kind::Voter {
+    } else if kind != Kind::Witness {
         Some(no_server(node))
-    } else if kind.votes() && servers != 2 {
+    } else if servers != 2 {
         Some(format!(
             "a record in a store is the third vote of two servers, but {servers} have a vote here: first \
              add or remove servers, or use a witness on any machine"
@@ -71,7 +107,7 @@ fn new_store(node: &NodeId, kind: Kind, state: &ClusterState) -> Option<String> 
 }
 
 fn no_server(node: &NodeId) -> String {
-    format!("{node} is a record in a store, so it cannot become boss: make it a witness")
+    format!("{node} is a record in a store, which can only vote: make it a witness")
 }
 
 /// Returns the servers that have a vote, or get it when they have caught up.
@@ -120,6 +156,7 @@ mod tests {
             (&three, add("tie", Kind::Witness), "but 3 have a vote"),
             (&two, add("tie", Kind::Voter), "make it a witness"),
             (&with_store, add("gamma", Kind::Voter), "add gamma as an observer"),
+            (&two, add("tie", Kind::Observer), "make it a witness"),
             (&with_store, voter, "make it a witness"),
             (&with_store, moved, "remove tie, and add it again"),
         ] {
@@ -138,6 +175,21 @@ mod tests {
         ] {
             assert_eq!(conflict(&change, state), None, "{change:?}");
         }
+    }
+
+    #[test]
+    fn no_command_puts_the_store_on_a_server_or_on_a_virtual_address() {
+        let state = state(&["alpha", "beta", "tie"]);
+        let refusal =
+            |change| useless_store(&Command::Member(change), &state, &[[10, 0, 0, 9].into()]);
+        let moved = |host: &str| {
+            let address = Address::Store(format!("etcd:https://{host}:2379/web"));
+            refusal(MemberChange::SetAddress { node: NodeId::new("tie"), address })
+        };
+        assert!(moved("alpha").is_some_and(|it| it.text.contains("when alpha is lost")));
+        assert!(moved("10.0.0.9").is_some_and(|it| it.text.contains("a virtual address")));
+        assert_eq!(moved("10.0.0.8"), None);
+        assert_eq!(refusal(add("gamma", Kind::Observer)), None, "it was on the loopback before");
     }
 
     #[test]

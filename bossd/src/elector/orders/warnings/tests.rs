@@ -138,3 +138,26 @@ fn a_drain_warns_if_the_vote_of_its_node_is_needed() {
         assert!(told.contains(&format!("Do not stop {name} now: without gamma,")), "{told}");
     }
 }
+
+#[test]
+fn beside_a_full_disk_only_that_voter_or_a_lost_one_can_be_removed() {
+    let judge = |name, leader| {
+        let remove = Command::Member(MemberChange::Remove { node: NodeId::new(name) });
+        full("alpha").judge(&remove, &leader, &mut preview(false, &[]))
+    };
+    let refusal = judge("gamma", leader(true)).expect("refused");
+    assert!(refusal.text.contains("without the vote of gamma"), "{refusal}");
+    assert_eq!(judge("alpha", leader(true)), None);
+    assert_eq!(judge("gamma", leader(false)), None);
+}
+
+#[test]
+fn a_leader_that_cannot_write_to_the_store_warns_of_a_drain_of_the_other_server() {
+    let mut leader = leader(true);
+    let (gamma, members) = (NodeId::new("gamma"), &mut Arc::make_mut(&mut leader.state).members);
+    let address = election::Address::Store("etcd:https://10.0.0.9:2379/web".to_owned());
+    *members = members.with(&gamma, Some(Member::new(address, Kind::Witness, 0))).expect("valid");
+    let warnings = MemberWarnings { lacks_store: true, ..MemberWarnings::default() };
+    assert!(warnings.needed_vote(&drain("alpha", false), &leader).is_some());
+    assert_eq!(warnings.needed_vote(&drain("beta", false), &leader), None, "alpha can use it");
+}

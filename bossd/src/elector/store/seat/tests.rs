@@ -76,24 +76,16 @@ fn a_new_server_tries_a_write_an_hour_after_its_first_check() {
 }
 
 #[test]
-fn a_rival_record_is_remembered_while_the_store_is_away() {
+fn the_record_in_an_unfit_store_is_read_before_a_cluster_is_founded_anew() {
     let (mut node, mut seat) = (beta(), seat());
     assert_eq!(seat.report(clock::now(), None).rival, Rival::Unread);
     assert_eq!(seat.report(clock::now(), Some("no credentials".to_owned())).rival, Rival::None);
-    let strange = || StoreAnswer::Strange { tag: None, why: "delta".to_owned() };
-    let failed = || StoreAnswer::Failed { why: "no answer".to_owned() };
-    let found = || Rival::Found("delta".to_owned());
-    for (answer, is_rival, wanted) in [
-        (failed(), false, Rival::None),
-        (strange(), false, Rival::None),
-        (strange(), true, found()),
-        (failed(), false, found()),
-        (StoreAnswer::Missing, false, Rival::None),
-    ] {
-        let origin = if is_rival { Origin::Rival } else { Origin::Unknown };
-        seat.handle(&mut node, StoreResult::Answer(1, answer, origin));
-        assert_eq!(seat.report(clock::now(), None).rival, wanted);
-    }
+    seat.handle(&mut node, StoreResult::Checked(Ok(verdict(Some("two writers have won")))));
+    assert_eq!(seat.report(clock::now(), None).rival, Rival::Unread, "the other server may use it");
+    assert!(seat.begins_read(clock::now(), || true));
+    seat.handle(&mut node, StoreResult::Read(StoreAnswer::Missing, Origin::Unknown));
+    assert_eq!(seat.report(clock::now(), None).rival, Rival::None);
+    assert!(!seat.is_unborn, "an unfit store does not help to found a cluster");
 }
 
 #[test]
@@ -180,4 +172,19 @@ fn only_a_record_that_knows_itself_keeps_the_servers_from_founding_a_cluster() {
         seat.handle(&mut node, StoreResult::Answer(1, answer, Origin::Unknown));
         assert_eq!(seat.is_unborn, is_unborn, "{what}");
     }
+}
+
+/// The last read of the proxy may have left before a reload, with the old keys.
+#[test]
+fn a_trial_that_cannot_read_makes_the_proxy_read_again() {
+    let (mut node, mut seat) = (beta(), seat());
+    seat.handle(&mut node, StoreResult::Checked(Ok(verdict(None))));
+    let asks = |seat: &mut Seat, node: &mut Node| {
+        seat.proxy.as_mut().expect("the store is good").advance(clock::now(), node);
+        seat.request()
+    };
+    let first = asks(&mut seat, &mut node).expect("a first read");
+    seat.handle(&mut node, StoreResult::Answer(first.id, StoreAnswer::Missing, Origin::Unknown));
+    seat.handle(&mut node, StoreResult::Tried(TrialResult::CannotRead));
+    assert!(asks(&mut seat, &mut node).is_some());
 }

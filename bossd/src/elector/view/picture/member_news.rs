@@ -4,6 +4,7 @@ use election::{Members, NodeId};
 
 use super::Background;
 use crate::clock;
+use crate::elector::observers::Observers;
 use crate::elector::orders::MemberWarnings;
 use crate::elector::peers::health::{Health, LostMember};
 use crate::elector::peers::presence::PresenceReport;
@@ -49,7 +50,10 @@ impl Background {
         };
         let alarmed = members.iter().map(|(node, _)| node).filter(is_alarmed).cloned().collect();
         let rival = self.store.as_ref().map(|store| store.rival.clone()).unwrap_or_default();
-        MemberWarnings { full, other_lacks_store, alarmed, rival }
+        let lacks_store =
+            self.store.as_ref().is_some_and(|it| it.cannot_write || it.view.broke_its_word);
+        let virtual_ips = self.config.virtual_ips().collect();
+        MemberWarnings { full, lacks_store, other_lacks_store, alarmed, rival, virtual_ips }
     }
 
     /// Returns whether another voter has found no record in the store, or an older one.
@@ -91,7 +95,10 @@ impl Background {
     /// Handles a new connection of a member.
     pub fn connected(&mut self, member: &NodeId) {
         self.healths.is_back(member, clock::now());
-        self.presences.connected(member);
+        // An attached observer goes only by the reports of the members.
+        if !matches!(self.observers, Observers::Follows(_)) {
+            self.presences.connected(member);
+        }
         self.second_clusters.remove(member.as_str());
     }
 
