@@ -327,7 +327,7 @@ fn state(seen: &Seen) -> String {
     }
 }
 
-fn in_vain(what: &str) -> ! {
+pub(crate) fn in_vain(what: &str) -> ! {
     panic!("waited {LIMIT_MS} ms in vain for: {what}")
 }
 
@@ -375,7 +375,7 @@ impl Drop for Bed {
 /// Nothing takes a quarter of this on an idle machine, but two tests share two processors.
 const LIMIT_MS: u64 = 30_000;
 const LIMITS_FOR_WORK: u32 = 6;
-const BETWEEN_LOOKS: Duration = Duration::from_millis(10);
+pub(crate) const BETWEEN_LOOKS: Duration = Duration::from_millis(10);
 pub(crate) const LONGEST_PAUSE: Duration = Duration::from_millis(100);
 const LOG_LINES: usize = 60;
 const LAST_LINES: usize = 20;

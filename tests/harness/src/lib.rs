@@ -9,6 +9,7 @@ pub mod certificate;
 pub mod clock;
 pub mod http;
 pub mod judge;
+mod lease;
 pub mod observers;
 pub mod programs;
 pub mod python;
@@ -20,4 +21,5 @@ pub use bed::{Acting, Bed, Seen, acting, agreed, plan, until, until_closely, unt
 pub use binaries::{bossctl, bossd, cargo, first_bossd, witness};
 pub use clock::boot_ns;
 pub use judge::{Edge, Line};
+pub use lease::renewals;
 pub use stalling::StallingDisk;

@@ -131,16 +131,7 @@ pub(crate) fn leads_and_nobody_acts(bed: &mut Bed) -> usize {
 
 /// Waits until the lease of this boss was renewed this often in the same epoch.
 pub(crate) fn renewals(bed: &mut Bed, boss: &Acting, often: u32) {
-    let (mut count, mut last) = (0, None);
-    bed.until_closely(&format!("{often} renewals of the lease of {}", boss.name), |seen| {
-        let status = seen[boss.index].status()?;
-        let epoch = status.boss.as_ref().map(|boss| boss.epoch);
-        assert_eq!(epoch, Some(boss.epoch), "{} did not stay boss", boss.name);
-        let left = status.this.lease_left_ms;
-        count += u32::from(left > last);
-        last = left;
-        (count >= often).then_some(())
-    });
+    harness::renewals(boss, often, || bed.node(boss.index).status().ok());
 }
 
 /// Waits until no node reports to act.

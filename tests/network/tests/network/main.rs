@@ -92,16 +92,7 @@ fn all_idle(site: &mut Site) {
 
 /// Waits until a leader has renewed its lease this often without a change of its epoch.
 fn renewals(site: &mut Site, boss: &Acting, often: u32) {
-    let (mut count, mut left) = (0, None);
-    site.until_closely(&format!("{often} renewals of the lease of {}", boss.name), |seen| {
-        let status = seen[boss.index].status()?;
-        let epoch = status.boss.as_ref().map(|boss| boss.epoch);
-        assert_eq!(epoch, Some(boss.epoch), "{} did not stay boss", boss.name);
-        let now = status.this.lease_left_ms;
-        count += u32::from(now > left);
-        left = now;
-        (count >= often).then_some(())
-    });
+    harness::renewals(boss, often, || site.node(boss.index).status().ok());
 }
 
 /// Returns all hosts except these.

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use harness::judge::parse;
 use harness::store::{Mood, TIE, is_free};
-use harness::{Acting, Edge, agreed, boot_ns, until, until_closely};
+use harness::{Acting, Edge, agreed, boot_ns, until};
 use network::{Bounds, Firewall, RemoteStore};
 use systemd::{Packages, Site, Tree};
 
@@ -51,17 +51,7 @@ fn ready(site: &Site) -> Acting {
 
 /// Waits until the lease of the boss was renewed this often. It must stay boss.
 fn renewals(site: &Site, boss: &Acting, often: u32) {
-    let (mut count, mut last) = (0, None);
-    until_closely("renewals of the lease", || {
-        let seen = site.seen();
-        let status = seen[boss.index].status()?;
-        let epoch = status.boss.as_ref().map(|boss| boss.epoch);
-        assert_eq!(epoch, Some(boss.epoch), "{} did not stay boss", boss.name);
-        let left = status.this.lease_left_ms;
-        count += u32::from(left > last);
-        last = left;
-        (count >= often).then_some(())
-    });
+    harness::renewals(boss, often, || site.seen()[boss.index].status().cloned());
 }
 
 /// Returns when the first hook of this boss began.
