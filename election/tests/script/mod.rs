@@ -10,6 +10,7 @@ mod expect;
 mod health;
 mod inject;
 mod messages;
+mod mutants;
 mod oracle;
 mod roles;
 mod simulation;

@@ -25,7 +25,9 @@ pub fn environment(name: &str, requirements: &Path) -> Result<PathBuf, String> {
     if !venv.status.success() {
         return Err("python3 makes no venv: install python3-venv".to_owned());
     }
-    let install = ["-m", "pip", "install", "--quiet", "--disable-pip-version-check", "-r"];
+    // Most modules are never imported.
+    let install =
+        ["-m", "pip", "install", "--quiet", "--no-compile", "--disable-pip-version-check", "-r"];
     let pip = python(&environment.join("bin/python"), &install, requirements)?;
     if !pip.status.success() {
         let error = String::from_utf8_lossy(&pip.stderr);

@@ -1,13 +1,13 @@
 //! Every mutant breaks one rule, and has to make a script fail: by an `expect`, by the oracle, or
 //! by a panic. A difference in the golden output does not count.
 
-mod script;
-
 use std::fmt::Write as _;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::thread;
 
 use election::Mutant;
+
+use crate::script;
 
 #[test]
 fn every_broken_rule_makes_a_script_fail() {
@@ -18,7 +18,13 @@ fn every_broken_rule_makes_a_script_fail() {
             (name, std::fs::read_to_string(&path).expect("a readable script"))
         })
         .collect();
-    std::panic::set_hook(Box::new(|_| {}));
+    // The workers have no names, and their panics are expected.
+    let print = std::panic::take_hook();
+    std::panic::set_hook(Box::new(move |panic| {
+        if thread::current().name().is_some() {
+            print(panic);
+        }
+    }));
     for (name, source) in &scripts {
         assert!(script::run(source, None).is_ok(), "{name} fails unbroken");
     }
@@ -41,7 +47,6 @@ fn every_broken_rule_makes_a_script_fail() {
             None => survivors.push(mutant.name()),
         }
     }
-    let _ = std::panic::take_hook();
     println!("{table}");
     assert!(survivors.is_empty(), "no script notices: {}", survivors.join(", "));
 }
