@@ -57,10 +57,8 @@ pub fn other_data(bytes: &[u8]) -> Option<&'static str> {
     let is_ours = bytes.iter().zip(MAGIC.as_bytes()).all(|(found, wanted)| found == wanted);
     // A crash can leave a file full of zeros.
     let is_blank = bytes.iter().all(|byte| *byte == 0 || byte.is_ascii_whitespace());
-    let comes_later =
-        || bytes.split(|byte| *byte == b'\n').any(|line| line.starts_with(MAGIC.as_bytes()));
     (!is_ours && !is_blank).then(|| {
-        if comes_later() {
+        if has_header(bytes) {
             "the record comes after other text: the program of a store must print only the version \
              and then the content"
         } else {
@@ -68,6 +66,11 @@ pub fn other_data(bytes: &[u8]) -> Option<&'static str> {
              data, delete the object, and run `bossctl reload` on the boss"
         }
     })
+}
+
+/// Returns whether any line is the beginning of a record.
+fn has_header(bytes: &[u8]) -> bool {
+    bytes.split(|byte| *byte == b'\n').any(|line| line.starts_with(MAGIC.as_bytes()))
 }
 
 /// Returns the name of the cluster that a record names, without checking its signature.
@@ -201,7 +204,11 @@ impl RecordText {
         let damaged =
             |why: &str| strange(format!("the object is no record of boss: {}", shown(why)));
         if let Some(why) = other_data(bytes) {
-            return Err(NoRecord { is_foreign: true, is_rival: false, why: why.to_owned() });
+            return Err(NoRecord {
+                is_foreign: true,
+                is_rival: has_header(bytes),
+                why: why.to_owned(),
+            });
         }
         let text = std::str::from_utf8(bytes).map_err(|_| damaged("it is no text"))?;
         let (header, rest) = text.split_once('\n').unwrap_or((text, ""));

@@ -9,20 +9,20 @@ use crate::elector::view::store_status::Rival;
 
 /// The pause between two reads without a proxy. An operator waits five seconds after a deletion.
 const BETWEEN_READS: Span = Span::from_secs(2);
-/// So many reads must fail in a row before the store counts as lost.
-const TRIES: u32 = 3;
+/// Reads must fail for this long before the store counts as lost. It may only be restarting.
+const PATIENCE: Span = Span::from_secs(4);
 
 pub(super) struct RivalWatch {
     rival: Rival,
-    /// The reads that must still fail for that.
-    tries: u32,
+    /// Since when each read has failed.
+    failing_since: Option<Moment>,
     /// When the next read without a proxy is due; `None` while one is under way.
     next: Option<Moment>,
 }
 
 impl RivalWatch {
     pub(super) fn new() -> Self {
-        Self { rival: Rival::Unread, tries: TRIES, next: Some(Moment::default()) }
+        Self { rival: Rival::Unread, failing_since: None, next: Some(Moment::default()) }
     }
 
     pub(super) fn rival(&self) -> &Rival {
@@ -30,35 +30,42 @@ impl RivalWatch {
     }
 
     /// Handles the answer to any request for the record.
-    pub(super) fn answered(&mut self, answer: &StoreAnswer, origin: Origin) {
-        let is_found = matches!(self.rival, Rival::Found(_));
-        (self.rival, self.tries) = match answer {
-            StoreAnswer::Found { .. } | StoreAnswer::Swapped { .. } => (Rival::Readable, TRIES),
+    pub(super) fn answered(&mut self, now: Moment, answer: &StoreAnswer, origin: Origin) {
+        self.rival = match answer {
+            StoreAnswer::Found { .. } | StoreAnswer::Swapped { .. } => Rival::Readable,
             StoreAnswer::Strange { why, .. } if origin == Origin::Rival => {
-                (Rival::Found(why.clone()), 0)
+                Rival::Found(why.clone())
             }
-            StoreAnswer::Strange { .. } | StoreAnswer::Missing => (Rival::None, 0),
-            StoreAnswer::Failed { .. } if origin == Origin::Unreadable && !is_found => {
-                let left = self.tries.saturating_sub(1);
-                (if left == 0 { Rival::None } else { Rival::Unread }, left)
+            StoreAnswer::Strange { .. } | StoreAnswer::Missing => Rival::None,
+            StoreAnswer::Failed { .. } if origin == Origin::Unreadable => {
+                return self.has_failed(now);
             }
             StoreAnswer::Failed { .. } | StoreAnswer::Changed => return,
         };
+        self.failing_since = None;
+    }
+
+    /// A record that this server cannot use is remembered while the store is away.
+    fn has_failed(&mut self, now: Moment) {
+        if matches!(self.rival, Rival::Readable | Rival::Unread) {
+            let is_lost = self.failing_since.get_or_insert(now).plus(PATIENCE).over_when_both(now);
+            self.rival = if is_lost { Rival::None } else { Rival::Unread };
+        }
     }
 
     /// Begins a read if one is due. Call this only if there is no proxy to do that. Only a server that
     /// `is_alone` can found a cluster, so no other one reads.
     pub(super) fn begins_read(&mut self, now: Moment, is_alone: bool) -> bool {
-        if !is_alone && self.rival == Rival::None {
+        if !is_alone && matches!(self.rival, Rival::None | Rival::Unread) {
             // The other server may write a record meanwhile.
-            (self.rival, self.tries) = (Rival::Unread, TRIES);
+            (self.rival, self.failing_since) = (Rival::Unread, None);
         }
         is_alone && self.next.take_if(|next| next.over_when_either(now)).is_some()
     }
 
     /// Handles the answer to such a read.
     pub(super) fn has_read(&mut self, now: Moment, answer: &StoreAnswer, origin: Origin) {
-        self.answered(answer, origin);
+        self.answered(now, answer, origin);
         self.next = Some(now.plus(BETWEEN_READS));
     }
 }
@@ -70,8 +77,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_record_counts_until_it_is_gone_or_several_reads_have_failed() {
-        let mut watch = RivalWatch::new();
+    fn a_record_counts_until_it_is_gone_or_reads_have_failed_for_seconds() {
+        let (mut watch, mut now) = (RivalWatch::new(), Moment::default());
         let strange = || StoreAnswer::Strange { tag: None, why: "delta".to_owned() };
         let failed = || StoreAnswer::Failed { why: "no answer".to_owned() };
         let found = || Rival::Found("delta".to_owned());
@@ -89,7 +96,9 @@ mod tests {
             (failed(), Origin::Unreadable, found()),
             (StoreAnswer::Missing, Origin::Unknown, Rival::None),
         ] {
-            watch.answered(&answer, origin);
+            now = now.plus(BETWEEN_READS);
+            // A proxy repeats a failed read at once.
+            (0..5).for_each(|_| watch.answered(now, &answer, origin));
             assert_eq!(*watch.rival(), wanted, "{answer:?}, {origin:?}");
         }
     }

@@ -71,7 +71,7 @@ impl Seat {
                 if let Origin::Issued(issuer) = origin {
                     self.signature.answered(id, issuer);
                 }
-                self.rivals.answered(&answer, origin);
+                self.rivals.answered(now, &answer, origin);
                 self.look_at(node, &answer);
                 if let Some(proxy) = &mut self.proxy {
                     proxy.handle_answer(now, node, id, answer);

@@ -119,7 +119,9 @@ fn a_record_that_was_changed_on_its_way_names_the_change() {
         (format!("7\n{written}"), "comes after other text"),
         (written.replace('\n', "\r\n"), "has changed the line ends"),
     ] {
-        let why = beta.parse(changed.as_bytes(), &record().state).expect_err("it was changed").why;
+        let NoRecord { why, is_rival, .. } =
+            beta.parse(changed.as_bytes(), &record().state).expect_err("it was changed");
+        assert!(is_rival, "the other server may read it unchanged");
         assert!(why.contains(words) && !why.contains("delete"), "{why}");
     }
 }
