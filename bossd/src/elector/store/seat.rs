@@ -121,7 +121,7 @@ impl Seat {
         has_failed && self.rivals.begins_read(now, is_alone())
     }
 
-    /// Returns whether a signature of this authority has yet to be seen. An unfit store is never read.
+    /// Returns whether a signature of this authority has yet to be seen. An unfit store has no vote.
     pub(super) fn awaits_signature(&mut self, issuer: AuthorityId) -> bool {
         !self.signature.is_over(issuer) && self.fitness.unfit().is_none()
     }

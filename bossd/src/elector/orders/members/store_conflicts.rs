@@ -1,5 +1,5 @@
-//! Changes while a member is a record in a store: the third vote of exactly two servers. What cluster.toml
-//! may not say, no command may do, because bossd writes such files for servers that join.
+//! Changes while a member is a record in a store: the third vote of exactly two servers. Commands keep the
+//! rules of cluster.toml, except that one server may be missing while it is replaced.
 
 use std::net::IpAddr;
 
