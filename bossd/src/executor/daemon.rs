@@ -335,6 +335,7 @@ impl Daemon {
             self.machine.borrow_mut().handle_let_go_by_hand(epoch);
         }
         self.transitions.start_reassert(now);
+        self.transitions.link_new_files(now);
         self.look_after_health(now);
         self.look_after_role(now);
         if self.stopping == Stopping::No {

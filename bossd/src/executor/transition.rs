@@ -14,6 +14,7 @@ mod fault;
 mod keepalived_state;
 mod knowledge;
 mod lines;
+mod linking;
 mod members_hooks;
 mod message;
 mod missed;
@@ -49,6 +50,7 @@ use crate::ipc::{HookFacts, reason_text, transition_id};
 use disks::{Disks, Forgetting, Preparing};
 use fault::FaultHooks;
 use keepalived_state::KeepalivedState;
+use linking::Linking;
 use members_hooks::{MembersCall, MembersHooks};
 use message::MessageHooks;
 use missed::MissedCalls;
@@ -111,6 +113,7 @@ pub(super) struct Transitions {
     running: Running,
     /// The hooks that the last promote started; `None` if an earlier process ran it.
     started: Option<Rc<RefCell<StepLog>>>,
+    linking: Rc<RefCell<Option<Linking>>>,
     next: Option<Next>,
     /// A `follow` that waits for its turn.
     follow: Option<HookFacts>,
@@ -175,6 +178,7 @@ impl Transitions {
             outcomes,
             running: Running::Nothing,
             started: None,
+            linking: Rc::default(),
             next: None,
             follow: None,
             missed: MissedCalls::default(),

@@ -5,6 +5,7 @@
 //! wait for disks, so call them on a thread.
 
 mod neighbours;
+pub(crate) mod new_files;
 pub mod now;
 pub(crate) mod start;
 

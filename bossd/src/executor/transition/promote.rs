@@ -9,6 +9,7 @@ use tokio::sync::watch;
 
 use super::addresses::{NotBegun, Preparation};
 use super::disks::PreparedHooks;
+use super::linking::Linking;
 use super::sequence::{PromoteResult, StepLog, run_promote};
 use super::{Next, Outcome, Running, Transitions, lines};
 use crate::clock;
@@ -33,6 +34,7 @@ impl Transitions {
     /// hook.
     pub(crate) fn nothing_started(&mut self) {
         self.started = Some(Rc::default());
+        self.linking = Rc::default();
     }
 
     pub(super) fn start_promote(&mut self, epoch: Epoch) {
@@ -55,6 +57,7 @@ impl Transitions {
         let (runner, machine) = (self.runner.clone(), self.machine.clone());
         let (config, outcomes) = (self.config.clone(), self.outcomes.clone());
         let (survivors, keepalived) = (self.survivors.clone(), self.keepalived.clone());
+        let linking = self.linking.clone();
         spawn_local(async move {
             let begun = clock::now();
             let prepared = tokio::select! {
@@ -95,6 +98,7 @@ impl Transitions {
                 run_promote(&runner, &calls, timeout, may_act, cancelled, &mut steps).await;
             survivors.add_of(steps.steps());
             *log.borrow_mut() = steps;
+            *linking.borrow_mut() = Linking::after_promote(clock::now(), &copied);
             lines::promoted(&transition, &outcome.result, begun);
             let success = outcome.result == PromoteResult::Ok;
             let why_not = match outcome.result {

@@ -24,17 +24,30 @@ impl Links {
     /// around `copy`. Existing entries stay: copies, and earlier links. Failures are ignored.
     pub(super) fn show(&self, hook: &Path, copy: &Path) {
         for (from, to) in places(hook, copy) {
-            for entry in entries(&from).take(MOST) {
-                let link = to.join(entry.file_name());
-                if link.symlink_metadata().is_ok() {
-                    continue;
-                }
-                let _alone = alone();
-                if symlink(entry.path(), link).is_ok() {
-                    self.0.fetch_add(1, Ordering::Release);
-                }
+            self.show_directory(&from, to, |_| true);
+        }
+    }
+
+    /// The same for some entries of one of the [`places`]. Returns the new links.
+    pub(super) fn show_directory(
+        &self,
+        from: &Path,
+        to: &Path,
+        is_wanted: fn(&DirEntry) -> bool,
+    ) -> Vec<PathBuf> {
+        let mut made = Vec::new();
+        for entry in entries(from).take(MOST).filter(is_wanted) {
+            let link = to.join(entry.file_name());
+            if link.symlink_metadata().is_ok() {
+                continue;
+            }
+            let _alone = alone();
+            if symlink(entry.path(), &link).is_ok() {
+                self.0.fetch_add(1, Ordering::Release);
+                made.push(link);
             }
         }
+        made
     }
 }
 
@@ -70,7 +83,7 @@ pub(super) fn alone() -> MutexGuard<'static, ()> {
 
 /// Returns each directory around `hook`, with the one around `copy` that stands for it. The target of a
 /// link is resolved only after the others, because its disk may not answer.
-fn places<'c>(hook: &Path, copy: &'c Path) -> impl Iterator<Item = (PathBuf, &'c Path)> {
+pub(super) fn places<'c>(hook: &Path, copy: &'c Path) -> impl Iterator<Item = (PathBuf, &'c Path)> {
     let own = hook.ancestors().map(Path::to_owned).zip(copy.ancestors()).skip(1).take(2);
     let of_target = iter::once_with(|| {
         let target = hook.is_symlink().then(|| hook.canonicalize())?.ok()?;

@@ -224,3 +224,32 @@ fn a_missing_link_is_found_while_another_thread_hangs_in_making_one() {
     thread::spawn(move || tell.send(kept.had_other_neighbours(&hook.path, kept.links()).ok()));
     assert_eq!(told.recv_timeout(std::time::Duration::from_secs(30)), Ok(Some(true)));
 }
+
+#[test]
+fn a_file_that_is_newer_than_the_promote_has_a_link_for_as_long_as_it_exists() {
+    let bench = Bench::new();
+    fs::write(bench.path("old"), "").expect("ours");
+    let hooks = bench.keep(&[bench.hook("10-a", "#!/bin/sh\n"), bench.hook("20-b", "#!/bin/sh\n")]);
+    let kept = hooks[1].kept.as_ref().expect("kept");
+    let beside = |name| kept.copy.as_ref().expect("a copy").with_file_name(name);
+    let (mut files, before) = (new_files::NewFiles::around(&hooks).expect("copies"), kept.links());
+    fs::create_dir(bench.path("held")).expect("ours");
+    for name in ["lock", "written"] {
+        fs::write(bench.path(name), name).expect("ours");
+        files.link();
+    }
+    assert_eq!(fs::read_to_string(beside("lock")).expect("it is linked"), "lock");
+    assert_eq!(kept.links(), before + 2, "a copy that runs meanwhile may have missed them");
+    assert!(!beside("held").is_symlink(), "a directory may be a lock that is free soon");
+
+    fs::remove_file(beside("written"))
+        .and_then(|()| fs::write(beside("written"), ""))
+        .expect("ours");
+    for name in ["old", "lock", "written"] {
+        fs::remove_file(bench.path(name)).expect("ours");
+    }
+    files.link();
+    fs::create_dir(beside("lock")).expect("the name is free again");
+    assert!(beside("written").is_file(), "the comparison must find it");
+    assert!(beside("old").is_symlink(), "a service that restarts writes its pid file anew");
+}

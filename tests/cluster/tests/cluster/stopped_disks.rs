@@ -155,6 +155,29 @@ fn after_a_failed_demote_a_copy_finds_a_new_local_file_although_the_disk_of_its_
 }
 
 #[test]
+fn a_copy_finds_a_pid_file_that_is_newer_than_the_promote_although_the_disk_of_its_hook_hangs() {
+    let test = "a_copy_finds_a_pid_file_that_is_newer_than_the_promote";
+    let hook = "#!/bin/sh\njob=${0%/*}/../job.pid\n\
+                [ $1 != demote ] || [ ! -e \"$job\" ] || echo stopped >\"$job\"\n";
+    let Some((mut bed, disk)) = with_a_disk(test, hook) else { return };
+    let home = bed.node(0).dir.clone();
+    // Another hook could make the link for both.
+    fs::remove_file(home.join("hooks.d/10-witness")).expect("our own directory");
+    bed.start_all().expect("started");
+    bed.make_boss(0);
+    // The end of the promote may still link the first file, but not both.
+    for name in ["early", "job.pid"] {
+        fs::write(home.join(name), "runs\n").expect("ours");
+        until("a link to it", || home.join("run/kept/0").join(name).exists().then_some(()));
+    }
+    disk.set_stalled(true);
+    bed.set_isolated(0, true);
+    bed.logged(0, "the copy of 20-share has demoted");
+    assert_eq!(fs::read_to_string(home.join("job.pid")).expect("ours"), "stopped\n");
+    disk.set_stalled(false);
+}
+
+#[test]
 fn an_escalation_does_not_wait_for_a_disk_that_hangs() {
     let test = "an_escalation_does_not_wait_for_a_disk_that_hangs";
     let Some((mut bed, disk)) = with_a_disk(test, FAILS) else { return };
