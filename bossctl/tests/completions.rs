@@ -208,18 +208,20 @@ fn fish_completes_the_names_of_members() {
 
 #[test]
 fn only_valid_names_are_printed_because_shells_expand_them() {
+    // bossctl prints nothing if the answer is late.
+    let names = |reply: Reply, line: &str| {
+        let daemon = Daemon::always(reply);
+        let mut tries = (0..20).map(|_| bossctl(&daemon.socket(), &["__nodes", line]).stdout);
+        String::from_utf8(tries.find(|it| !it.is_empty()).expect("an answer")).expect("text")
+    };
     let strange = status_with(|status| status["members"][0]["name"] = "$(reboot)".into());
-    let output =
-        bossctl(&Daemon::new(vec![vec![strange]]).socket(), &["__nodes", "bossctl drain "]);
-    assert_eq!(String::from_utf8_lossy(&output.stdout), "beta\ngamma\n");
+    assert_eq!(names(strange, "bossctl drain "), "beta\ngamma\n");
     let task = |name: &str| {
         json!({ "name": name, "when": "boss", "command": "", "state": "off", "changed": false,
                 "saved": false, "failures": 0, "output": [] })
     };
     let strange = Reply::last(json!({ "tasks": [task("$(reboot)"), task("sync")] }));
-    let output =
-        bossctl(&Daemon::new(vec![vec![strange]]).socket(), &["__nodes", "bossctl task run "]);
-    assert_eq!(String::from_utf8_lossy(&output.stdout), "sync\n");
+    assert_eq!(names(strange, "bossctl task run "), "sync\n");
 }
 
 #[test]

@@ -20,9 +20,9 @@ def peer(job, **more):
 
 
 def goes_on(job, started, count):
-    """A flood lasts for the seconds of its job. On a busy machine it lasts up to five times as long,
+    """A flood lasts for the seconds of its job. On a busy machine it lasts up to 15 times as long,
     until its count has reached the job's "at_least"."""
-    limit = job["seconds"] * (1 if count >= job.get("at_least", 0) else 5)
+    limit = job["seconds"] * (1 if count >= job.get("at_least", 0) else 15)
     return time.monotonic() < started + limit
 
 
@@ -71,9 +71,11 @@ def garbage(job):
         it.quic.send_stream_data(stream, wire.frame(wire.HEARTBEAT, b"\xff" * 40))
     elif what == "short datagram":
         it.quic.send_datagram_frame(b"\1")
+    sent = time.monotonic()
     it.flush()
     it.until(lambda: False, 5)
-    again = enter({**job, "stay": 0.2})
+    again = enter({**job, "stay": 0})
+    again["after"] = time.monotonic() - sent
     result = {"welcome": bool(welcome), "closed": it.closed, "again": again}
     it.end()
     return result

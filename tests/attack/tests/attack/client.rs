@@ -26,9 +26,10 @@ fn directory() -> PathBuf {
 /// Runs one attack to its end and returns what the attacker observed.
 pub(crate) fn attack(job: &Value) -> Value {
     // Outside of a test the attacker is another host: it must not take processor time from the
-    // cluster.
+    // cluster. A single connection takes little, and ends if the client starves for a second.
+    let is_single = matches!(job["attack"].as_str(), Some("enter" | "garbage"));
     let mut child = Command::new("nice")
-        .args(["-n", "19"])
+        .args(["-n", if is_single { "0" } else { "19" }])
         .arg(python().expect("the test asked before"))
         .arg(directory().join("attack.py"))
         .stdin(Stdio::piped())

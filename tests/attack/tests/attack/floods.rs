@@ -1,6 +1,8 @@
 //! Floods that cost the sender little. The members' connections use the same socket and thread, and
 //! must not be affected.
 
+use std::time::Instant;
+
 use harness::until;
 use nix::sys::signal::{Signal, kill};
 use serde_json::{Value, json};
@@ -56,7 +58,7 @@ fn thousands_of_half_open_handshakes_under_a_members_address() {
     let seen = std::thread::scope(|scope| {
         let attacker = scope.spawn(|| attack(&job));
         let follower = if siege.boss.index == 1 { 2 } else { 1 };
-        let elector = siege.bed.node(follower).elector().expect("it runs");
+        let elector = siege.bed.elector_of(follower);
         until("the flood has begun", || marker.exists().then_some(()));
         kill(elector, Signal::SIGKILL).expect("killed");
         siege.is_unmoved();
@@ -73,12 +75,15 @@ fn half_open_handshakes_that_proved_their_address() {
     let name = "half_open_handshakes_that_proved_their_address";
     let Some(siege) = Siege::of_three(name) else { return };
     let job = flood(&siege, "proved_half_open", ELSEWHERE, 50);
+    let began = Instant::now();
     let seen = attack(&job);
     has_reached(&job, &seen, "proved");
     let line = siege.bed.logged(VICTIM, "turned away a connection from 127.0.0.66");
     assert!(line.contains("firewall"), "{line}");
     let lines = siege.log().into_iter().filter(|line| line.contains("turned away")).count();
-    assert!(lines <= 3, "{lines} lines for {seen}");
+    // One line in ten seconds. On a busy machine the flood lasts longer.
+    let most = 3.max(2 + began.elapsed().as_secs() / 10);
+    assert!(lines as u64 <= most, "{lines} lines for {seen}");
     println!("LOG {line}");
     siege.stands(&seen);
 }

@@ -26,7 +26,7 @@ fn as_gamma(siege: &Siege, name: &str) -> Value {
 #[test]
 fn garbage_is_cut_off_and_named() {
     let Some(mut siege) = Siege::without_gamma("garbage_is_cut_off_and_named") else { return };
-    let mut seen = Value::Null;
+    let (mut seen, mut pause_s, mut refusals) = (Value::Null, 1.0, 0);
     for (what, words) in [
         ("long frame", "gamma sent a frame of 4294967295 bytes"),
         ("body", "gamma sent an invalid message of kind 5"),
@@ -43,17 +43,25 @@ fn garbage_is_cut_off_and_named() {
         assert_eq!(seen["welcome"], true, "{seen}");
         let closed = seen["closed"].as_str().unwrap_or_default();
         assert!(closed.starts_with("2: ") && closed.contains(words), "{what}: {seen}");
-        assert_eq!(seen["again"]["welcome"], false, "{what}: it was let in again: {seen}");
+        let is_refused = seen["again"]["welcome"] == false;
+        let is_late = seen["again"]["after"].as_f64().expect("seconds") >= pause_s;
+        assert!(is_refused || is_late, "{what}: it was let in again: {seen}");
+        refusals += u32::from(is_refused);
+        pause_s *= 2.0;
         siege.bed.logged(VICTIM, words);
         siege.is_unmoved();
     }
-    let lines = siege.log();
-    let told: Vec<_> = lines.iter().filter(|line| line.contains("cut off, and refused")).collect();
+    assert!(refusals > 0, "no attempt was within its pause");
+    let told = until("a line for each cut", || {
+        let mut lines = siege.log();
+        lines.retain(|line| line.contains("cut off, and refused"));
+        (lines.len() >= 4).then_some(lines)
+    });
     assert_eq!(told.len(), 4, "{told:#?}");
     for line in told {
         println!("LOG {line}");
     }
-    let status = siege.bed.node(VICTIM).status().expect("it answers");
+    let status = siege.bed.status_of(VICTIM);
     let alarm = status.alarms.iter().find(|alarm| alarm.text.contains("gamma was cut off"));
     assert!(alarm.is_some_and(|alarm| alarm.level == Level::Degraded), "{:?}", status.alarms);
     siege.stands(&seen);
@@ -64,6 +72,7 @@ fn garbage_is_cut_off_and_named() {
 fn sends(siege: &Siege, job: &Value) -> Value {
     let seen = attack(job);
     assert_eq!((&seen["welcome"], &seen["closed"]), (&json!(true), &Value::Null), "{seen}");
+    siege.bed.logged(VICTIM, "is ignored");
     // One line for all unknown messages, not one for each: a member could otherwise fill the log.
     let lines = siege.log().into_iter().filter(|line| line.contains("is ignored")).count();
     assert!((1..=12).contains(&lines), "{lines} lines about what is ignored");

@@ -28,7 +28,7 @@ fn a_killed_elector_is_connected_again_long_before_the_idle_timeout() {
         let survivors: Vec<_> = (0..bed.size()).filter(|index| *index != follower).collect();
         let before: Vec<_> =
             survivors.iter().map(|it| moments(&bed, *it, &connected).len()).collect();
-        let elector = bed.node(follower).elector().expect("it runs");
+        let elector = bed.elector_of(follower);
         kill(elector, Signal::SIGKILL).expect("killed");
         // Measured by the logs: the successor's first line, and the lines of the survivors after
         // it.

@@ -78,7 +78,7 @@ impl Siege {
     /// Creates a job for an attack on the victim.
     pub(crate) fn job(&self, attack: &str, source: &str) -> Value {
         let victim = self.bed.node(VICTIM);
-        let status = victim.status().expect("the victim answers");
+        let status = self.bed.status_of(VICTIM);
         json!({
             "attack": attack,
             "source": source,
@@ -104,10 +104,8 @@ impl Siege {
         self.is_unmoved();
         println!("FIGURES {}: the attacker saw {seen}", self.name);
         for index in 0..self.bed.size() {
-            let (Some(before), Ok(status)) = (self.memory[index], self.bed.node(index).status())
-            else {
-                continue;
-            };
+            let Some(before) = self.memory[index] else { continue };
+            let status = self.bed.status_of(index);
             let after = resident_kib(status.pids.elector);
             println!(
                 "FIGURES {}: {}: memory {before} -> {after} KiB, largest gap {:.1} ms of {} allowed",

@@ -323,7 +323,7 @@ pub(crate) fn errors(client: &Client) {
     assert!(text.contains("delta"), "{text}");
     let text = drive.error(other, "Switchover", json!({ "to": boss.name }), "Refused");
     assert!(text.contains("is boss already"), "{text}");
-    try_again(&mut drive, &boss, other);
+    try_again(&mut drive);
     nobody_is_left(&mut drive);
     let mut missing = described::errors();
     missing.retain(|error| !drive.met.contains(error));
@@ -356,12 +356,13 @@ fn not_permitted(drive: &mut Drive<'_>, other: usize) {
 
 /// Sends a command to a node whose leader has just been disconnected. If the client starts too
 /// slowly, the node already knows that it is alone, and the test tries once more.
-fn try_again(drive: &mut Drive<'_>, boss: &Acting, other: usize) {
+fn try_again(drive: &mut Drive<'_>) {
     let text = until("an order that is lost on its way", || {
+        let boss = drive.boss();
+        let other = (boss.index + 1) % 3;
         drive.bed.set_isolated(other, true);
         let answer = drive.call(other, "Drain", json!({ "node": boss.name }));
         drive.bed.set_isolated(other, false);
-        drive.bed.agree_on(boss);
         let (name, parameters) = answer.expect_err("the call reached no other node");
         let lost = name == format!("{INTERFACE}.TryAgain");
         lost.then(|| parameters["text"].as_str().expect("a text").to_owned())
