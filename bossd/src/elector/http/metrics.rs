@@ -62,7 +62,9 @@ fn checks_and_tasks(out: &mut Text, view: &View<'_>) {
 fn cluster(out: &mut Text, view: &View<'_>) {
     let View { status, history, .. } = view;
     let help = "The epoch of the latest boss, which grows with each change; 0 before the first.";
-    let epoch = status.history.first().map_or(0, |latest| latest.epoch);
+    // An attached observer hears of a boss before it gets the cluster state with that epoch.
+    let listed = status.history.first().map(|latest| latest.epoch);
+    let epoch = listed.max(status.boss.as_ref().map(|boss| boss.epoch)).unwrap_or_default();
     out.one(Gauge, "boss_epoch", help, epoch as f64);
     let help = "How many bosses this server has seen since bossd has started.";
     out.one(Counter, "boss_changes_total", help, history.bosses as f64);
@@ -209,6 +211,15 @@ mod tests {
         assert!(has(&text, "boss_is_boss 1") && has(&text, "boss_has_role{role=\"red\"} 0"));
         let text = rendered(&status(), |view| view.role = Some("blue"), Format::Text);
         assert!(has(&text, "boss_has_role{role=\"blue\"} 1"), "it was removed: {text}");
+    }
+
+    #[test]
+    fn the_epoch_is_that_of_a_boss_that_the_history_does_not_have_yet() {
+        let mut status = status();
+        let epoch = status.history[0].epoch + 1;
+        status.boss.as_mut().expect("alpha").epoch = epoch;
+        let text = rendered(&status, |_| (), Format::Text);
+        assert!(text.contains(&format!("\nboss_epoch {epoch}\n")), "{text}");
     }
 
     #[test]

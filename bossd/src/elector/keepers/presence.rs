@@ -215,7 +215,9 @@ impl Driver {
         let acts = |boss: &&Boss| boss.phase == Phase::Boss && is_here(&boss.node);
         let boss = status.boss.as_ref().filter(acts);
         let are_all_here = || members.iter().all(|it| it.presence == Presence::Connected);
-        let is_settled = boss.is_some() && (told.hooks.is_some() || are_all_here());
+        // An attached observer knows a boss for some seconds after its end.
+        let may_be_gone = status.is_attached() && status.quorum.connected < status.quorum.needed;
+        let is_settled = boss.is_some() && !may_be_gone && (told.hooks.is_some() || are_all_here());
         let since = *told.waits.get_or_insert(now);
         if !is_settled && !since.plus(PATIENCE).over_when_either(now) {
             return;

@@ -147,8 +147,11 @@ impl Editor {
         }
 
         let presence_is_due = self.presence_at.plus(BETWEEN_TWO).over_when_either(now);
+        // Otherwise the moment without a boss in a switchover would last a second on each observer.
+        let is_safe_again = picture.status().posture.level == Level::Safe
+            && self.presence.as_ref().is_some_and(|told| told.verdict.is_some());
         // A server that was removed would report that all members are lost.
-        if !picture.is_removed() && (is_first || presence_is_due) {
+        if !picture.is_removed() && (is_first || presence_is_due || is_safe_again) {
             let report = presence(picture);
             let mut told = report.clone();
             for absence in &mut told.absent {

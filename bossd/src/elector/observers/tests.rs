@@ -4,7 +4,7 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::sync::Arc;
 use std::time::Duration;
 
-use control::model::Presence;
+use control::model::{Level, Presence};
 use election::{
     Address, ClusterId, ClusterState, Epoch, Incarnation, Kind, Member, Members, Message, Phase,
     Snapshot, Span, Version,
@@ -102,6 +102,15 @@ impl Served {
         ClusterState { members, version: Version::default(), ..known }
     }
 
+    /// Returns web-7, and the events for its driver.
+    fn follower(&mut self, following: Arc<Following>) -> (Follower, mpsc::Receiver<PeerEvent>) {
+        let (sender, events) = mpsc::channel(64);
+        let state = Arc::new(self.file("web-7"));
+        let listed = state.members.clone();
+        let beginning = Beginning { state, listed, look_ups: here(), events: sender };
+        (Follower::new(self.own("web-7", 9), beginning, following), events)
+    }
+
     /// Introduces an observer, and returns how beta answers.
     async fn introduce(&mut self, name: &str) -> Result<(), End> {
         self.attach(name).await.map(drop)
@@ -136,12 +145,8 @@ async fn message(events: &mut mpsc::Receiver<PeerEvent>) -> (String, Message) {
 async fn an_observer_hears_the_state_and_each_boss_as_from_the_leader() {
     let mut served = Served::start();
     served.pictures.send_replace(Some(picture(5)));
-    let (sender, mut events) = mpsc::channel(64);
-    let state = Arc::new(served.file("web-7"));
-    let listed = state.members.clone();
-    let beginning = Beginning { state, listed, look_ups: here(), events: sender };
     let following = Arc::<Following>::default();
-    let follower = Follower::new(served.own("web-7", 9), beginning, Arc::clone(&following));
+    let (follower, mut events) = served.follower(Arc::clone(&following));
     tokio::spawn(follower.run());
 
     let first = timeout(PATIENCE, events.recv()).await.expect("in time");
@@ -170,6 +175,33 @@ async fn an_observer_hears_the_state_and_each_boss_as_from_the_leader() {
         }
     };
     timeout(PATIENCE, is_told).await.expect("it is in the list");
+}
+
+#[tokio::test]
+async fn an_observer_that_has_stood_still_leaves_out_the_bosses_of_that_time() {
+    let mut served = Served::start();
+    served.pictures.send_replace(Some(picture(5)));
+    let (follower, mut events) = served.follower(Arc::default());
+    // It runs only during these calls.
+    let mut follower = std::pin::pin!(follower.run());
+    let mut epoch_after = async |known| loop {
+        let (_, message) = tokio::select! {
+            () = &mut follower => panic!("it has ended"),
+            message = message(&mut events) => message,
+        };
+        match message {
+            Message::Heartbeat { epoch: Some(Epoch(epoch)), .. } if epoch > known => break epoch,
+            _ => {}
+        }
+    };
+    assert_eq!(epoch_after(0).await, 5);
+    let mut other = served.attach("web-9").await.expect("it is no member");
+    for boss in 5..10 {
+        served.pictures.send_replace(Some(picture(boss)));
+        while wire::read(&mut other, MAX_FRAME).await.expect("news").kind != wire::kind::LEADER {}
+    }
+    // The last one may still be on its way.
+    assert!(epoch_after(5).await >= 8);
 }
 
 #[tokio::test]
@@ -222,6 +254,17 @@ fn a_new_address_of_a_voter_is_told_at_once_because_it_may_be_the_next_boss() {
     };
     assert!(with(1, None).is_none(), "other changes wait for a second");
     assert!(with(2, Some(election::Address::Ip(([192, 0, 2, 9], 26_770).into()))).is_some());
+}
+
+#[test]
+fn the_end_of_a_problem_is_told_at_once_and_the_next_one_waits() {
+    let (mut editor, now) = (super::news::Editor::default(), clock::now());
+    let is_told = [Level::Degraded, Level::Safe, Level::Degraded, Level::Safe].map(|level| {
+        let mut picture = Arc::into_inner(picture(7)).expect("it is new");
+        picture.status_mut().posture.level = level;
+        editor.edit(now, &picture).is_some()
+    });
+    assert_eq!(is_told, [true, true, false, false]);
 }
 
 #[test]

@@ -40,6 +40,7 @@ mod members;
 mod messages;
 mod monitoring;
 mod network;
+mod observer_faults;
 mod observer_views;
 mod orders;
 mod page;

@@ -3,6 +3,7 @@
 
 use std::io::ErrorKind;
 use std::net::SocketAddr;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -32,8 +33,8 @@ use crate::tls::TlsMaterial;
 const INTRODUCTION: Duration = Duration::from_secs(5);
 /// The part of that time in which its host must answer.
 const CONNECTING: Duration = Duration::from_secs(4);
-/// After three signs of life that did not come, the member counts as lost.
-const SILENCE: Duration = Duration::from_nanos(3 * ALIVE.as_nanos());
+/// After so many signs of life that did not come, the member counts as lost.
+const MISSED_SIGNS: u32 = 3;
 /// A member that drops an authority too has ended the connection after this time.
 const FOR_THE_MEMBER: Span = Span::from_secs(60);
 
@@ -131,8 +132,7 @@ impl Link {
 
     async fn hear(&self, stream: &mut (impl AsyncRead + Unpin)) -> Result<(), End> {
         loop {
-            let frame = timeout(SILENCE, wire::read(stream, MAX_FRAME)).await;
-            let frame = frame.unwrap_or(Err(End::Silent))?;
+            let frame = next_frame(stream).await?;
             if frame.kind == kind::REFUSED {
                 return Err(End::Refused(wire::body(&frame)?));
             }
@@ -164,6 +164,18 @@ impl Link {
         // This fails if the follower has ended.
         let _ = self.heard.send((self.member.clone(), heard)).await;
     }
+}
+
+/// Waits for each sign of life by itself, so that a pause of this host counts only as one: the frames of
+/// that time wait in its kernel.
+async fn next_frame(stream: &mut (impl AsyncRead + Unpin)) -> Result<Frame, End> {
+    let mut read = pin!(wire::read(stream, MAX_FRAME));
+    for _ in 0..MISSED_SIGNS {
+        if let Ok(frame) = timeout(Duration::from_nanos(ALIVE.as_nanos()), &mut read).await {
+            return frame;
+        }
+    }
+    Err(End::Silent)
 }
 
 /// Connects to a member and introduces an observer. Returns the connection and the Hello of the member.

@@ -20,6 +20,7 @@ use super::wire::{Report, cut_trouble, kind};
 use super::{Beginning, Own};
 use crate::elector::look_ups::LookUps;
 use crate::elector::peers::PeerEvent;
+use crate::elector::peers::wire::kind::SAY;
 use crate::elector::view::checks::of_it;
 use crate::elector::view::picture::Picture;
 use crate::elector::view::posture::ends;
@@ -29,6 +30,8 @@ use crate::{clock, journal};
 pub const DETACHED: &str = "attached to no member of the cluster";
 /// The messages of both connections that can wait.
 const WAITING: usize = 64;
+/// A member that sends without end must not keep back the heartbeat.
+const MOST_BEFORE_BEAT: usize = 1_024;
 /// How often an observer without a connection looks whether another attempt is due.
 const SOON: Span = Span::from_millis(100);
 
@@ -83,6 +86,10 @@ pub struct Follower {
     inbox: mpsc::Receiver<(String, Heard)>,
     outbox: mpsc::Sender<(String, Heard)>,
     next_beat: Moment,
+    /// A member has sent something since the last heartbeat.
+    has_news: bool,
+    /// Messages of operators wait for the heartbeat, because the hooks for a new boss would end theirs.
+    said: Vec<PeerEvent>,
     trouble: Option<String>,
 }
 
@@ -114,6 +121,8 @@ impl Follower {
             inbox,
             outbox,
             next_beat: now,
+            has_news: false,
+            said: Vec::new(),
             trouble: None,
         }
     }
@@ -125,12 +134,13 @@ impl Follower {
             if let Some(member) = self.places.in_minority(clock::now()) {
                 self.end(&member, Ending::NoLeader, "it knows no leader; another voter may").await;
             }
-            self.dial();
             let overdue = self.merged.overdue(clock::now());
             self.tell(overdue.into_iter().collect()).await;
-            if self.next_beat.over_when_either(clock::now()) {
+            if self.has_news || self.next_beat.over_when_either(clock::now()) {
+                self.catch_up().await;
                 self.beat().await;
             }
+            self.dial();
             let left = self.next_beat.left_until_either(clock::now());
             let left = if self.places.is_alone() { left.min(SOON) } else { left };
             tokio::select! {
@@ -171,6 +181,19 @@ impl Follower {
         self.links.insert(member, MemberConnection { task, report });
     }
 
+    /// Takes all that has arrived. After a pause of this host, the hooks must not follow each boss of
+    /// that time.
+    async fn catch_up(&mut self) {
+        for _ in 0..MOST_BEFORE_BEAT {
+            if self.inbox.is_empty() {
+                // The connections read their sockets meanwhile.
+                tokio::task::yield_now().await;
+            }
+            let Ok((member, heard)) = self.inbox.try_recv() else { return };
+            self.take(&member, heard).await;
+        }
+    }
+
     async fn take(&mut self, member: &str, heard: Heard) {
         // The rest of a connection that was given up.
         if !self.links.contains_key(member) {
@@ -184,7 +207,10 @@ impl Follower {
                     self.places.heard(clock::now(), member, frame.kind == kind::LEADER);
                 }
                 match self.merged.hear(member, frame) {
-                    Ok(events) => self.tell(events).await,
+                    Ok(mut events) => {
+                        self.said.extend(events.extract_if(.., |event| is_said(event)));
+                        self.tell(events).await;
+                    }
                     Err(error) => {
                         return self.end(member, Ending::Other, &format!("it sent {error}")).await;
                     }
@@ -195,7 +221,7 @@ impl Follower {
                 if is_state && self.merged.has().is_some() {
                     self.follow_voters().await;
                 }
-                self.beat().await;
+                self.has_news = true;
             }
             Heard::Ended(ending, why) => self.end(member, ending, &why).await,
         }
@@ -276,7 +302,10 @@ impl Follower {
     async fn beat(&mut self) {
         self.next_beat = clock::now().plus(self.merged.every());
         let beat = self.merged.beat();
-        self.tell(beat.into_iter().collect()).await;
+        // The right to a role refers to the heartbeat before, which may be old or of another leader.
+        let second = std::mem::take(&mut self.has_news).then(|| self.merged.beat()).flatten();
+        let said = std::mem::take(&mut self.said);
+        self.tell(beat.into_iter().chain(second).chain(said).collect()).await;
     }
 
     async fn tell(&self, events: Vec<PeerEvent>) {
@@ -285,6 +314,10 @@ impl Follower {
             let _ = self.events.send(event).await;
         }
     }
+}
+
+fn is_said(event: &PeerEvent) -> bool {
+    matches!(event, PeerEvent::Received { frame, .. } if frame.kind == SAY)
 }
 
 /// Returns the worst problem of this server, for the members.
