@@ -114,6 +114,11 @@ fn observers_that_are_not_members_follow_the_cluster_and_move_when_their_voter_d
         assert!(code == Some(1) && said.contains("web-1 is an attached observer"), "{said}");
     }
 
+    for command in [&["drain", "web-1"][..], &["member", "set-kind", "web-1", "voter"]] {
+        let (code, said) = ctl(&bed, boss.index, command);
+        assert!(code != Some(0) && said.contains("it is an attached observer"), "{said}");
+    }
+
     // Another voter than the boss dies: the observers move, and the boss stays.
     let lost = (boss.index + 2) % VOTERS;
     let name = bed.node(lost).name.clone();

@@ -4,6 +4,7 @@
 use control::interface::{Apply, Done, ForceNewCluster, Refusal, RefusalKind, ReloadReply};
 use control::preview::Preview;
 use control::varlink::Fault;
+use election::{CommandError, NodeId};
 use serde_json::Value;
 use tokio::sync::{mpsc, oneshot};
 
@@ -29,6 +30,9 @@ impl Connection {
         if let Some(done) = outcome.as_mut().ok().filter(|_| is_lost_later) {
             done.text
                 .push_str(". This holds only in shadow mode: a normal bossd has its own state");
+        }
+        if let Err(refusal) = &mut outcome {
+            self.explain_observer(&mut refusal.text);
         }
         Ok(self.logged(name, outcome))
     }
@@ -105,7 +109,11 @@ impl Connection {
     ) -> Result<Result<Preview, Refusal>, ConnectionEnd> {
         let (reply, answer) = oneshot::channel();
         let request = Request::Preview(PreviewRequest { command, by: self.caller, reply });
-        self.ask(request, answer, "no answer in time").await
+        let mut outcome = self.ask(request, answer, "no answer in time").await?;
+        if let Ok(preview) = &mut outcome {
+            self.explain_observer(&mut preview.text);
+        }
+        Ok(outcome)
     }
 
     /// Returns the answer of the election thread, or of the leader that it asked.
@@ -126,6 +134,20 @@ impl Connection {
             Ok(Err(_)) => try_again("the command was abandoned"),
             Err(ConnectionEnd::Stalled) => try_again(late),
             Err(end) => Err(end),
+        }
+    }
+
+    /// Adds the reason to the refusal of a command for an attached observer, which the election does not know.
+    fn explain_observer(&self, refusal: &mut String) {
+        let Some((name, _)) = refusal.split_once(' ') else { return };
+        let picture = self.shared.pictures.borrow().clone();
+        if *refusal == CommandError::UnknownNode(NodeId::new(name)).to_string()
+            && picture.status().observers.names.iter().any(|observer| observer == name)
+        {
+            refusal.push_str(
+                ": it is an attached observer, which has no vote and never becomes boss. To end it, \
+                 stop bossd there. To make it a member, see MANY OBSERVERS in bossd(8)",
+            );
         }
     }
 
