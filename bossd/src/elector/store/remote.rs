@@ -21,6 +21,8 @@ const FRESH: Span = Span::from_secs(60);
 const WHILE_IN_TROUBLE: Span = Span::from_secs(1);
 /// The client sends a request again soon after this time, then to the new address.
 const SLOW: Duration = Duration::from_millis(200);
+/// Part of the failure of a request that has not left this host.
+pub(super) const NO_ADDRESS: &str = "cannot be looked up";
 
 #[derive(Clone)]
 pub(super) struct Remote {
@@ -48,7 +50,7 @@ impl Remote {
         mut request: Pin<Box<impl Future<Output = Result<T, Failure>>>>,
     ) -> Result<T, Failure> {
         if self.looked_up.get().is_none() {
-            let why = |why| Failure::Refused(format!("{} cannot be looked up: {why}", self.host));
+            let why = |why| Failure::Refused(format!("{} {NO_ADDRESS}: {why}", self.host));
             self.look_up().await.map_err(why)?;
         }
         self.look_up_after(FRESH);

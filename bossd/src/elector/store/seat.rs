@@ -5,6 +5,7 @@ use election::{Moment, Node, NodeId, Proxy, Span, StoreAnswer, StoreRequest, Sto
 use tracing::{info, warn};
 
 use super::fitness::Fitness;
+use super::remote::NO_ADDRESS;
 use super::report::LoggedState;
 use super::rival::{LastRival, Rival};
 use super::signature::SignatureWait;
@@ -26,6 +27,9 @@ pub(super) struct Seat {
     pub(super) is_unborn: bool,
     /// The last answer showed no record at all, although the cluster knows one.
     is_missing: bool,
+    /// The last answer, if the name of the store was not found. The proxy waits less than a look-up does,
+    /// and would blame the store for a silent name server.
+    no_address: Option<String>,
     pub(super) rival: LastRival,
     signature: SignatureWait,
     /// Since when each report has had a trouble, in seconds since 1970.
@@ -46,6 +50,7 @@ impl Seat {
             trial: WriteTrial::default(),
             is_unborn: false,
             is_missing: false,
+            no_address: None,
             rival: LastRival::default(),
             signature: SignatureWait::default(),
             failing_since_s: None,
@@ -77,6 +82,10 @@ impl Seat {
                 if let Some(shown) = Rival::shown_by(&answer, origin) {
                     self.rival.answered(now, id, shown);
                 }
+                self.no_address = match &answer {
+                    StoreAnswer::Failed { why } if why.contains(NO_ADDRESS) => Some(why.clone()),
+                    _ => None,
+                };
                 self.look_at(node, &answer);
                 if let Some(proxy) = &mut self.proxy {
                     proxy.handle_answer(now, node, id, answer);
@@ -176,7 +185,8 @@ impl Seat {
         let refused = self.trial.trouble().or_else(|| self.expired());
         let refused = refused.filter(|_| !view.leads_by_it).map(str::to_owned);
         let cannot_write = refused.is_some();
-        view.trouble = trouble.or(view.trouble).or(refused).or_else(unknown);
+        let of_proxy = view.trouble.map(|why| self.no_address.clone().unwrap_or(why));
+        view.trouble = trouble.or(of_proxy).or(refused).or_else(unknown);
         let unfit = self.fitness.unfit();
         let (checked_s, typical) = (self.fitness.checked_s(), self.fitness.typical());
         let since = |_| self.failing_since_s.unwrap_or_else(clock::wall_s);

@@ -67,6 +67,26 @@ fn a_server_does_not_count_on_credentials_that_have_expired() {
 }
 
 #[test]
+fn a_silent_name_server_is_named_although_the_proxy_has_given_up_before() {
+    let (mut node, mut seat) = (beta(), seat());
+    seat.handle(&mut node, StoreResult::Checked(Ok(verdict(None))));
+    let mut now = clock::now();
+    let ids = [(); 8].map(|()| {
+        now = now.plus(Span::from_secs(60));
+        seat.proxy.as_mut().expect("it is fit").advance(now, &mut node);
+        seat.request().map(|request| request.id)
+    });
+    let first = ids[0].expect("a read");
+    let lost = format!("store.example:443 {NO_ADDRESS}: no answer");
+    for (late, shown) in [(lost.as_str(), NO_ADDRESS), ("it was reset", "no answer within")] {
+        let answer = StoreAnswer::Failed { why: late.to_owned() };
+        seat.handle(&mut node, StoreResult::Answer(first, answer, Origin::Unknown));
+        let trouble = seat.report(now, None).view.trouble.expect("nothing was in time");
+        assert!(trouble.contains(shown), "{trouble}");
+    }
+}
+
+#[test]
 fn a_new_server_tries_a_write_an_hour_after_its_first_check() {
     let (mut node, mut seat) = (beta(), seat());
     seat.handle(&mut node, StoreResult::Recalled(None));
