@@ -101,8 +101,12 @@ impl Driver {
         let (number, done) = (self.reloading.checks, self.reloading.done.clone());
         self.reloading.until = Some(clock::now().plus(PREPARING));
         let thread = std::thread::Builder::new().name("reload".to_owned());
-        let started =
-            thread.spawn(move || drop(done.send((number, prepare(files, &before).map(Box::new)))));
+        let store_accepts = self.try_store_files(files.store.as_ref());
+        let check = move || {
+            let prepared = prepare(files, &before)?;
+            store_accepts().map(|()| Box::new(prepared)).map_err(|why| vec![why])
+        };
+        let started = thread.spawn(move || drop(done.send((number, check()))));
         if let Err(error) = started {
             self.answer_executor(Err(vec![format!("no thread could be started: {error}")]));
         }

@@ -1,7 +1,7 @@
 //! The member that is a record in a store: tells [`StoreMember`](crate::elector::store::StoreMember)
 //! about the members, the certificates and the other servers, and has it checked.
 
-use election::{ClusterId, Moment, NodeId, Standing};
+use election::{ClusterId, Moment, Node, NodeId, Standing};
 use tokio::sync::watch;
 
 use super::Driver;
@@ -58,19 +58,30 @@ impl Driver {
         self.background.set_trouble(Part::Store, self.store.trouble());
     }
 
+    /// Has the files of a reload tried if this server depends on the store. Otherwise they may be for the
+    /// next store. Returns a wait for another thread, which tells why the reload is refused.
+    pub(super) fn try_store_files(
+        &self,
+        files: Option<&StoreFiles>,
+    ) -> impl FnOnce() -> Result<(), String> + use<> {
+        let files = files.filter(|_| !all_are_here(&self.node, self.background.me()));
+        let tried = files.and_then(|files| self.store.try_files(files, &self.node));
+        move || match tried.and_then(|tried| tried.blocking_recv().ok()) {
+            Some(Err(why)) => Err(format!(
+                "the other server is not connected, so this one needs the store, which it cannot use \
+                 with the new [store] credentials or ca: {why}"
+            )),
+            Some(Ok(())) | None => Ok(()),
+        }
+    }
+
     /// Has the store checked or read if it is time for that.
     pub(in crate::elector) fn check_store(&mut self, now: Moment) {
         let (node, me) = (&self.node, self.background.me());
         if !store_status::is_read_by(me, node.state()) {
             return;
         }
-        let is_here = |name: &NodeId| name == me || node.is_connected(name);
-        let all_are_here = || {
-            let mut servers =
-                node.state().members.iter().filter(|(_, member)| !member.address.is_store());
-            servers.all(|(name, member)| !member.kind.votes() || is_here(name))
-        };
-        self.store.check_if_due(now, all_are_here);
+        self.store.check_if_due(now, || all_are_here(node, me));
         let is_full = |(boss, _)| self.background.has_full_disk(&boss);
         // Only the leader makes a new record.
         let is_missed = || {
@@ -81,6 +92,12 @@ impl Driver {
             self.store.watch_closely(now);
         }
     }
+}
+
+/// Returns whether the other servers with a vote are connected.
+fn all_are_here(node: &Node, me: &NodeId) -> bool {
+    let mut servers = node.state().members.iter().filter(|(_, member)| !member.address.is_store());
+    servers.all(|(name, member)| !member.kind.votes() || name == me || node.is_connected(name))
 }
 
 /// Returns how this server writes and reads the record at this address.

@@ -17,6 +17,7 @@ use std::sync::Arc;
 use control::interface::{Refusal, RefusalKind};
 use election::{ClusterState, Effect, Moment, Node, NodeId, Proxy, Span, Standing};
 use tokio::sync::mpsc::{self, UnboundedReceiver};
+use tokio::sync::oneshot;
 
 pub(in crate::elector) use self::program::Programs;
 pub(in crate::elector) use self::rival::Rival;
@@ -143,6 +144,20 @@ impl StoreMember {
             let text = text(seat.member().1);
             self.open(text);
         }
+    }
+
+    /// Has the store try the files of a reload, unless they are in use or its record has no vote to lose.
+    pub(in crate::elector) fn try_files(
+        &self,
+        files: &StoreFiles,
+        node: &Node,
+    ) -> Option<oneshot::Receiver<Result<(), String>>> {
+        let (seat, thread) = (self.seat.as_ref()?, self.thread.as_ref()?);
+        (self.files.as_ref() != Ok(files) && node.is_connected(seat.member().0)).then(|| {
+            let (reply, tried) = oneshot::channel();
+            thread.send(ToStore::TryFiles(files.clone(), reply));
+            tried
+        })
     }
 
     fn open(&self, text: RecordText) {

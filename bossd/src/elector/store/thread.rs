@@ -9,6 +9,7 @@ use std::sync::Arc;
 use ::store::{Client, Credentials, Expiry, Failure, Object, Place, Store, Swap};
 use election::{ClusterState, StoreAnswer, StoreOrder, StoreRequest, Tag};
 use tokio::sync::mpsc::{self, UnboundedReceiver, UnboundedSender};
+use tokio::sync::oneshot;
 use tokio::task::{LocalSet, spawn_blocking};
 use tracing::info;
 
@@ -16,7 +17,7 @@ use super::fitness::{self, FILE, FitnessResult, NoVerdict};
 use super::program::Programs;
 use super::remote::Remote;
 use super::rival::{self, RivalReads};
-use super::trial::{TrialResult, try_write};
+use super::trial::{TrialResult, try_files, try_write};
 use crate::elector::control::ControlRequest;
 use crate::elector::look_ups::LookUps;
 use crate::ipc::store::StoreFiles;
@@ -36,6 +37,8 @@ pub(super) enum ToStore {
     Do(StoreWork),
     /// Read the record for a command that founds the cluster anew. The state is that of the node.
     FindRival(Box<ControlRequest>, Arc<ClusterState>),
+    /// Find out whether the store accepts these files, without using them for the record yet.
+    TryFiles(StoreFiles, oneshot::Sender<Result<(), String>>),
 }
 
 /// What the thread does with the record.
@@ -51,6 +54,7 @@ pub(super) enum StoreWork {
 }
 
 /// What is needed to reach the record.
+#[derive(Clone)]
 pub(super) struct StoreAccess {
     /// The number of the seat, for the news.
     pub(super) seat: u64,
@@ -173,7 +177,11 @@ async fn serve(
                     let _ = news.send(StoreNews { seat: record.access.seat, what });
                 });
             }
-            (ToStore::Do(_) | ToStore::FindRival(..), None) => {}
+            (ToStore::TryFiles(files, reply), Some(record)) => {
+                let helpers = helpers.clone();
+                spawn_local(async move { reply.send(record.try_files(files, &helpers).await) });
+            }
+            (ToStore::Do(_) | ToStore::FindRival(..) | ToStore::TryFiles(..), None) => {}
         }
     }
 }
@@ -231,6 +239,16 @@ impl OpenRecord {
             self.object.as_ref().ok(),
             helpers,
         )
+    }
+
+    async fn try_files(&self, files: StoreFiles, helpers: &Helpers) -> Result<(), String> {
+        // A program reads its own.
+        let Ok(present @ StoreObject::Remote(_)) = &self.object else { return Ok(()) };
+        let access = StoreAccess { files: Ok(files), ..self.access.clone() };
+        let open = |beside| StoreObject::open(&access, beside, Some(present), helpers);
+        // A write to the object of a running check would make the store fail it.
+        let own = format!("{}.reload", access.check);
+        try_files(&open(Some(&own))?, &open(access.beside.as_deref())?).await
     }
 
     async fn check(&self, helpers: &Helpers) -> Result<FitnessResult, NoVerdict> {

@@ -2,9 +2,12 @@
 //! the record, so credentials that may not write would otherwise be noticed in a failover, when it is too
 //! late.
 
+use std::time::Duration;
+
 use ::store::check::REFUSES_CONDITION;
 use ::store::{Failure, Store, Swap};
 use election::{Moment, Span, Timing};
+use tokio::time::timeout;
 
 use crate::clock;
 use crate::elector::view::store_status::too_slow;
@@ -14,6 +17,8 @@ const FIRST_PAUSE: Span = Span::from_secs(5);
 const LONGEST_PAUSE: Span = Span::from_secs(12);
 /// The pause after a trial that has succeeded. The permissions of a store can change at any time.
 const AFTER_SUCCESS: Span = Span::from_secs(3600);
+/// The checks of a reload have four seconds.
+const FOR_NEW_FILES: Duration = Duration::from_secs(3);
 
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum TrialResult {
@@ -54,6 +59,19 @@ pub(super) async fn try_write(object: &impl Store, record: &impl Store) -> Trial
         Ok(Swap::Changed) => TrialResult::CannotRead,
         Err(failure) => TrialResult::CannotWrite(failure),
     }
+}
+
+/// Returns why new files would cost this server the vote of the `record`. `object` is beside it. A store
+/// that is only slow holds up no reload.
+pub(super) async fn try_files(object: &impl Store, record: &impl Store) -> Result<(), String> {
+    let tried = async {
+        record.read().await.map_err(|why| why.to_string())?;
+        match try_write(object, record).await {
+            TrialResult::CannotWrite(why) => Err(format!("a write fails: {why}")),
+            TrialResult::MayWrite(_) | TrialResult::CannotRead => Ok(()),
+        }
+    };
+    timeout(FOR_NEW_FILES, tried).await.unwrap_or(Ok(()))
 }
 
 impl TrialResult {

@@ -13,7 +13,7 @@ use crate::pair::{
     prepare, promises, ready, start, tie, with_credentials, with_reader_keys, with_s3_keys,
 };
 use crate::reloading::reload;
-use crate::steps::{all_say, nobody_acts, restart, stop_all};
+use crate::steps::{all_say, nobody_acts, renewals, restart, stop_all};
 
 #[test]
 fn credentials_that_would_prevent_a_failover_are_noticed_at_once() {
@@ -38,6 +38,33 @@ fn credentials_that_would_prevent_a_failover_are_noticed_at_once() {
     with_credentials(&bed, &keys);
     assert!(reload(&bed, follower).taken);
     all_say(&mut bed, "that it cannot even try a write", has_alarm);
+}
+
+#[test]
+fn a_boss_that_acts_alone_refuses_a_reload_with_credentials_that_would_stop_it() {
+    let (store, mut bed, first) = start();
+    bed.host_dies(first.index);
+    let boss = bed.boss_after(&first);
+    let is_refused = |bed: &Bed, why: &str| {
+        let (code, said) = ctl(bed, boss.index, &["reload", "--wait"]);
+        let said = said.split_whitespace().collect::<Vec<_>>().join(" ");
+        assert!(
+            code == Some(1) && said.contains("needs the store") && said.contains(why),
+            "{said}"
+        );
+    };
+    with_credentials(&bed, "user = boss\npassword = of-etcd\n");
+    is_refused(&bed, "another kind of store");
+    with_reader_keys(&bed);
+    is_refused(&bed, "a write fails: the store refuses the credentials");
+    // Its promise is renewed with the former keys.
+    let before = store.count("PUT web");
+    until("another write", || (store.count("PUT web") > before).then_some(()));
+
+    with_credentials(&bed, "aws_access_key_id = next\naws_secret_access_key = x\n");
+    assert!(reload(&bed, boss.index).taken);
+    renewals(&mut bed, &boss, 5);
+    bed.judge(Some(&boss));
 }
 
 #[test]
