@@ -109,6 +109,13 @@ fn trouble(file: &Path, in_use: &Config, parsed: &mut ParsedFiles) -> Option<Str
     let problem = match check(file, in_use, &mut parsed.config) {
         Err(why) => format!("a restart of bossd would fail: {why}"),
         Ok(found) => {
+            if let Some(lost) = parsed.store.lost_credentials(found, in_use) {
+                return Some(format!(
+                    "after a restart, this server would have no credentials for the store: it uses those \
+                     of {}. Put them back, or run `bossctl reload` if the store needs none",
+                    lost.display()
+                ));
+            }
             let why = parsed.store.check(found).err()?;
             format!("with its present files, this server cannot use the store: {why}")
         }
@@ -327,8 +334,11 @@ mod tests {
         assert_eq!(after("ca.pem", &pem), "");
         assert!(after("store.key", b"usr = a").contains("store.key: line 1"));
         assert_eq!(after("store.key", b"user = a\npassword = b"), "");
+        let with_key = config::parse(&sources, "alpha").expect("valid");
+        assert_eq!(files.trouble(&with_key), None);
         fs::remove_file(files.0.path().join("store.key")).expect("ours");
         assert_eq!(files.trouble(&in_use), None, "etcd may need no credentials");
+        assert!(files.trouble(&with_key).is_some_and(|why| why.contains("store.key. Put them")));
     }
 
     #[test]

@@ -1,6 +1,8 @@
 //! Checks the files for the store that the cluster has now, which a command may have changed: the
 //! credentials, `[store] ca` and the program. This is cheap enough to repeat every few seconds.
 
+use std::path::Path;
+
 use election::NodeId;
 use store::{Authorities, Credentials, Kind, Place};
 
@@ -42,6 +44,18 @@ impl PresentStore {
             }
         }
         place.program().and_then(|argv| argv.first()).map_or(Ok(()), |path| check_program(path))
+    }
+
+    /// Returns the file with the credentials `in_use` if the next start would have none. That is no error of
+    /// the files, because a store may need none.
+    pub(crate) fn lost_credentials<'c>(
+        &mut self,
+        config: &Config,
+        in_use: &'c Config,
+    ) -> Option<&'c Path> {
+        let file = in_use.store.as_ref()?.credentials.as_deref()?;
+        let has_none = config.store.as_ref()?.credentials.is_none();
+        (has_none && self.place(config)?.program().is_none()).then_some(file)
     }
 
     /// Returns an error if the store needs an authority, and the file in `[store] ca` has none.
