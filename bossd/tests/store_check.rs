@@ -2,14 +2,16 @@
 //! win.
 
 use std::fs::{self, Permissions};
+use std::os::fd::AsRawFd;
 use std::os::unix::fs::{PermissionsExt, symlink};
+use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::{Signal, kill};
 use nix::sys::stat::Mode;
-use nix::unistd::{Pid, mkfifo};
+use nix::unistd::{Pid, geteuid, mkfifo};
 
 /// The record is a file. Its first line is the version. A lock makes each swap a single step.
 const STORE: &str = r#"#!/bin/sh
@@ -191,5 +193,26 @@ fn credentials_behind_a_broken_link_are_an_error_of_the_configuration() {
         fs::write(directory.path().join("cluster.toml"), [text, section].concat()).expect("ours");
         let (status, said) = check(directory.path(), KEEPS_ITS_WORD);
         assert!(status == Some(78) && said.contains("store.key: No such file"), "{said}");
+    }
+}
+
+#[test]
+fn a_user_who_cannot_read_the_files_of_root_is_told_to_run_the_check_as_root() {
+    if !geteuid().is_root() {
+        return println!("SKIPPED a_user_who_cannot_read_the_files_of_root: it needs root");
+    }
+    let directory = tempfile::tempdir().expect("a directory");
+    let file = directory.path().join("cluster.toml");
+    fs::write(&file, "").expect("ours");
+    for (path, mode) in [(directory.path(), 0o755), (&file, 0o600)] {
+        fs::set_permissions(path, Permissions::from_mode(mode)).expect("ours");
+    }
+    // The other user may have no way through the directories above the program.
+    let program = fs::File::open(env!("CARGO_BIN_EXE_bossd")).expect("it was built");
+    for (user, is_told) in [(0, false), (65_534, true)] {
+        let mut command = Command::new(format!("/proc/self/fd/{}", program.as_raw_fd()));
+        let output = command.arg("--check-store").arg(&file).uid(user).output().expect("it runs");
+        let has_advice = String::from_utf8_lossy(&output.stderr).contains("Run this check as root");
+        assert_eq!((output.status.code(), has_advice), (Some(78), is_told), "{output:?}");
     }
 }

@@ -195,7 +195,8 @@ fn parse<T: DeserializeOwned>(response: &Response) -> Result<T, Failure> {
     if message.contains("user name is empty") {
         return Err(Failure::Refused(
             "etcd asks for credentials: [store] credentials (or --credentials of a check) needs a \
-             file with `user = ...` and `password = ...` of a user that etcd knows"
+             file with `user = ...` and `password = ...` of a user that etcd knows. The \
+             default is store.key next to cluster.toml"
                 .to_owned(),
         ));
     }

@@ -169,7 +169,7 @@ pub fn read_for(
         if found.is_none() && address.is_some() {
             return Err(format!(
                 "the certificate of the store cannot be verified, because none of these files exists: \
-                 {}. Install the package ca-certificates, or set [store] ca",
+                 {}. Install the package ca-certificates, or set [store] ca (or --ca of a check)",
                 BUNDLES.join(", ")
             ));
         }

@@ -6,7 +6,10 @@ mod requests;
 mod subject;
 
 use std::io::{self, Write as _};
+use std::os::unix::fs::MetadataExt;
 use std::path::Path;
+
+use nix::unistd::geteuid;
 
 use self::subject::CheckedStore;
 use crate::args::StoreChecking;
@@ -15,9 +18,17 @@ use crate::{config, sysexits};
 /// Checks the store of the configuration with cluster.toml at `path`, or the one that `how` names.
 /// Returns the exit status.
 pub fn run(path: &Path, how: &StoreChecking) -> u8 {
-    if how.credentials.is_none() && how.ca.is_none() {
+    let is_own = how.credentials.is_none() && how.ca.is_none();
+    if is_own {
         config::use_credentials_of_unit(path);
     }
+    let lacks_rights =
+        is_own && !geteuid().is_root() && path.metadata().is_ok_and(|file| file.uid() == 0);
+    let refuse = |why: &str, status| {
+        let advice = if lacks_rights { AS_ROOT } else { "" };
+        let _ = writeln!(io::stderr(), "{}{advice}", why.trim_end());
+        status
+    };
     let subject = match CheckedStore::find(path, how) {
         Ok(subject) => subject,
         Err(why) => return refuse(&why, sysexits::CONFIG),
@@ -32,7 +43,5 @@ pub fn run(path: &Path, how: &StoreChecking) -> u8 {
     }
 }
 
-fn refuse(why: &str, status: u8) -> u8 {
-    let _ = writeln!(io::stderr(), "{}", why.trim_end());
-    status
-}
+const AS_ROOT: &str =
+    "\nRun this check as root: you may lack the credentials or the rights of bossd.";

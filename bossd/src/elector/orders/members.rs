@@ -168,7 +168,10 @@ pub(super) fn done(change: &MemberChange, before: &Members) -> (String, Option<S
             (format!("the kind of {node} is {}", kind.name()), undo)
         }
         MemberChange::SetAddress { node, address } => {
-            let text = if address.is_store() {
+            let was = before.find(node).map(|was| &was.address).filter(|was| *was != address);
+            let text = if address.is_store() && was.is_none() {
+                format!("{node} is the record at {address} already")
+            } else if address.is_store() {
                 format!(
                     "{node} is the record at {address}, and gets its vote there when both servers have \
                      used it for some seconds. Until then, neither may be lost. The address was not \
@@ -181,7 +184,6 @@ pub(super) fn done(change: &MemberChange, before: &Members) -> (String, Option<S
                      address, set listen to it in node.toml there, and restart bossd"
                 )
             };
-            let was = before.find(node).map(|was| &was.address).filter(|was| *was != address);
             (text, was.map(|was| format!("{MEMBER} set-address {node} {}", as_one_word(was))))
         }
     }

@@ -67,6 +67,23 @@ fn each_change_says_what_comes_next_and_how_to_undo_it() {
 }
 
 #[test]
+fn a_record_that_stays_where_it_is_keeps_its_vote() {
+    let [server, other, old, new] =
+        ["10.0.0.1:7", "10.0.0.2:7", "run:/bin/tie old", "run:/bin/tie new"]
+            .map(|text| parse_address(text).expect("valid"));
+    let members =
+        [("alpha", server), ("beta", other), ("tie", old.clone())].map(|(name, address)| {
+            let kind = if address.is_store() { Kind::Witness } else { Kind::Voter };
+            (NodeId::new(name), election::Member::new(address, kind, 0))
+        });
+    let members = Members::new(members).expect("valid");
+    let told =
+        |address| done(&MemberChange::SetAddress { node: NodeId::new("tie"), address }, &members).0;
+    assert_eq!(told(old), "tie is the record at run:/bin/tie old already");
+    assert!(told(new).contains("neither may be lost"));
+}
+
+#[test]
 fn the_address_of_a_program_is_one_word_for_a_shell() {
     let address = parse_address("run:/bin/store it's web").expect("valid");
     assert_eq!(as_one_word(&address), r"'run:/bin/store it'\''s web'");
