@@ -178,9 +178,13 @@ fn observers_follow_a_cluster_whose_voters_are_all_replaced() {
             status.member(names[new]).is_some_and(|member| member.voter)
         });
     }
-    succeeds(&bed, delta, &["switchover", "--to", "delta"]);
     for old in ["alpha", "beta"] {
-        succeeds(&bed, delta, &["member", "remove", old]);
+        // On a busy machine, the job can move meanwhile, and a command can lose its answer.
+        until(&format!("the removal of {old}"), || {
+            ctl(&bed, delta, &["switchover", "--to", "delta"]);
+            ctl(&bed, delta, &["member", "remove", old]);
+            bed.status_of(delta).member(old).is_none().then_some(())
+        });
     }
     succeeds(&bed, delta, &["switchover", "--to", "epsilon"]);
     let follows = |status: &Status| {

@@ -187,14 +187,18 @@ impl Merged {
 
     /// Lets the view of this member count if it knows a later leader than the present viewer: that one
     /// may be cut off from the others, or removed. The same holds if it `loses_viewer` just now, whose host
-    /// may be lost, unless the viewer has reported the cut too. Only a member that has just spoken is
-    /// chosen, because one whose host is lost seems to know the leader for a while.
+    /// may be lost, unless the viewer has reported the cut too. If both have, the view of the leader counts.
+    /// Only a member that has just spoken is chosen, because one whose host is lost seems to know the leader
+    /// for a while.
     fn better_view(&mut self, member: &str, loses_viewer: bool) -> Option<PeerEvent> {
         let name = self.viewer.as_ref()?;
         let (viewer, source) = (self.sources.get(name)?, self.sources.get(member)?);
         let term = |news: &MemberNews| news.leader.as_ref().map(|(_, leader)| leader.term);
         let has_same_leader = term(source).is_some() && term(source) == term(viewer);
+        let leads =
+            source.leader.as_ref().is_some_and(|(_, leader)| leader.from.as_str() == member);
         let is_better = term(source) > term(viewer)
+            || (leads && has_same_leader && self.lacks(name, member) && self.lacks(member, name))
             || (loses_viewer && has_same_leader && !self.lacks(name, member));
         let presence = source.presence.clone().filter(|_| is_better)?;
         let view = received(member, source.incarnation, members::kind::PRESENCE, presence);

@@ -146,6 +146,22 @@ fn a_member_that_the_other_one_has_lost_does_not_say_who_is_there() {
 }
 
 #[test]
+fn the_view_of_the_leader_counts_if_the_link_between_two_servers_is_cut() {
+    let orders = [["alpha", "beta"], ["beta", "alpha"]];
+    for (attached, [first, second]) in orders.into_iter().flat_map(|it| orders.map(|cut| (it, cut)))
+    {
+        let mut merged = merged();
+        for member in attached {
+            merged.hear(member, leads("alpha", 5)).expect("valid");
+            merged.hear(member, without("delta")).expect("valid");
+        }
+        merged.hear(first, without(second)).expect("valid");
+        merged.hear(second, without(first)).expect("valid");
+        assert_eq!(merged.viewer.as_deref(), Some("alpha"), "{attached:?}, {first}");
+    }
+}
+
+#[test]
 fn the_first_report_of_a_restarted_member_does_not_make_the_boss_lost() {
     let mut merged = merged();
     let mut views = |member: &str, frame: Frame| merged.hear(member, frame).expect("valid").len();
