@@ -110,7 +110,7 @@ pub fn run(question: &str) -> u8 {
     let answer = match thread {
         // The process ends with its main thread, even if the other thread still waits.
         Ok(_) => answers.recv_timeout(TIMEOUT).unwrap_or_else(|_| {
-            Err(format!("no answer within {} s; is the name server reachable?", TIMEOUT.as_secs()))
+            Err(format!("no answer within {} s: check the name server", TIMEOUT.as_secs()))
         }),
         Err(error) => Err(error.to_string()),
     };

@@ -4,6 +4,7 @@
 use election::{Moment, NodeId, Span};
 use tracing::{error, info, warn};
 
+use super::remote::NO_ADDRESS;
 use crate::elector::view::store_status::{MISSING, REPLACE, StoreFacts};
 use crate::journal;
 
@@ -17,6 +18,8 @@ pub(super) struct LoggedState {
     /// Since when the record cannot be used.
     since: Option<Moment>,
     is_lost: bool,
+    /// A look-up has failed during this loss.
+    lacks_address: bool,
     unfit: Option<String>,
     has_broken: bool,
     /// The last warning about the credentials, with its time.
@@ -51,7 +54,7 @@ impl LoggedState {
             );
         }
         let trouble = view.trouble.as_deref().or(facts.is_missing.then_some(MISSING));
-        match (self.look(now, trouble.is_some()), trouble) {
+        match (self.look(now, trouble), trouble) {
             (Some(Change::Lost), Some(why)) => {
                 warn!(
                     message_id = journal::STORE_LOST,
@@ -75,10 +78,14 @@ impl LoggedState {
         Some(due)
     }
 
-    fn look(&mut self, now: Moment, has_trouble: bool) -> Option<Change> {
-        if !has_trouble {
-            self.since = None;
+    fn look(&mut self, now: Moment, trouble: Option<&str>) -> Option<Change> {
+        let Some(why) = trouble else {
+            (self.since, self.lacks_address) = (None, false);
             return std::mem::take(&mut self.is_lost).then_some(Change::Back);
+        };
+        if why.contains(NO_ADDRESS) && !std::mem::replace(&mut self.lacks_address, true) {
+            // This cause is known only after the first line.
+            self.is_lost = false;
         }
         let since = *self.since.get_or_insert(now);
         let is_new = !self.is_lost && since.plus(PATIENCE).over_when_either(now);
@@ -111,19 +118,20 @@ mod tests {
     #[test]
     fn only_a_lasting_trouble_is_logged_once_and_so_is_its_end() {
         let mut told = LoggedState::default();
-        let mut look = |seconds, has_trouble| {
-            told.look(Moment::default().plus(Span::from_secs(seconds)), has_trouble)
-        };
-        for (seconds, has_trouble, change) in [
-            (10, true, None),
-            (12, false, None),
-            (13, true, None),
-            (16, true, Some(Change::Lost)),
-            (17, true, None),
-            (18, false, Some(Change::Back)),
-            (19, false, None),
+        let mut look =
+            |seconds, trouble| told.look(Moment::default().plus(Span::from_secs(seconds)), trouble);
+        for (seconds, trouble, change) in [
+            (10, Some("late"), None),
+            (12, None, None),
+            (13, Some("late"), None),
+            (16, Some("late"), Some(Change::Lost)),
+            (17, Some("late"), None),
+            (23, Some(NO_ADDRESS), Some(Change::Lost)),
+            (24, Some(NO_ADDRESS), None),
+            (28, None, Some(Change::Back)),
+            (29, None, None),
         ] {
-            assert_eq!(look(seconds, has_trouble), change, "{seconds}");
+            assert_eq!(look(seconds, trouble), change, "{seconds}");
         }
     }
 }
