@@ -68,8 +68,8 @@ impl Driver {
         let tried = files.and_then(|files| self.store.try_files(files, &self.node));
         move || match tried.and_then(|tried| tried.blocking_recv().ok()) {
             Some(Err(why)) => Err(format!(
-                "the other server is not connected, so this one needs the store, which it cannot use \
-                 with the new [store] credentials or ca: {why}"
+                "the other server is not connected, so this one needs the store. Do not restart bossd \
+                 with the new [store] credentials or ca, because their trial has failed: {why}"
             )),
             Some(Ok(())) | None => Ok(()),
         }

@@ -17,7 +17,7 @@ use super::fitness::{self, FILE, FitnessResult, NoVerdict};
 use super::program::Programs;
 use super::remote::Remote;
 use super::rival::{self, RivalReads};
-use super::trial::{TrialResult, try_files, try_write};
+use super::trial::{FOR_NEW_FILES, TrialResult, try_files, try_write};
 use crate::elector::control::ControlRequest;
 use crate::elector::look_ups::LookUps;
 use crate::ipc::store::StoreFiles;
@@ -248,7 +248,7 @@ impl OpenRecord {
         let open = |beside| StoreObject::open(&access, beside, Some(present), helpers);
         // A write to the object of a running check would make the store fail it.
         let own = format!("{}.reload", access.check);
-        try_files(&open(Some(&own))?, &open(access.beside.as_deref())?).await
+        try_files(&open(Some(&own))?, &open(access.beside.as_deref())?, FOR_NEW_FILES).await
     }
 
     async fn check(&self, helpers: &Helpers) -> Result<FitnessResult, NoVerdict> {

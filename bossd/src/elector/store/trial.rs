@@ -7,7 +7,7 @@ use std::time::Duration;
 use ::store::check::REFUSES_CONDITION;
 use ::store::{Failure, Store, Swap};
 use election::{Moment, Span, Timing};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout_at};
 
 use crate::clock;
 use crate::elector::view::store_status::too_slow;
@@ -18,7 +18,7 @@ const LONGEST_PAUSE: Span = Span::from_secs(12);
 /// The pause after a trial that has succeeded. The permissions of a store can change at any time.
 const AFTER_SUCCESS: Span = Span::from_secs(3600);
 /// The checks of a reload have four seconds.
-const FOR_NEW_FILES: Duration = Duration::from_secs(3);
+pub(super) const FOR_NEW_FILES: Duration = Duration::from_secs(3);
 
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum TrialResult {
@@ -61,17 +61,20 @@ pub(super) async fn try_write(object: &impl Store, record: &impl Store) -> Trial
     }
 }
 
-/// Returns why new files would cost this server the vote of the `record`. `object` is beside it. A store
-/// that is only slow holds up no reload.
-pub(super) async fn try_files(object: &impl Store, record: &impl Store) -> Result<(), String> {
-    let tried = async {
-        record.read().await.map_err(|why| why.to_string())?;
-        match try_write(object, record).await {
-            TrialResult::CannotWrite(why) => Err(format!("a write fails: {why}")),
-            TrialResult::MayWrite(_) | TrialResult::CannotRead => Ok(()),
-        }
-    };
-    timeout(FOR_NEW_FILES, tried).await.unwrap_or(Ok(()))
+/// Returns why new files could cost this server the vote of the `record`. `object` is beside it. If the
+/// `time` is only enough for the read, that counts, so that a slow store can get new credentials too.
+pub(super) async fn try_files(
+    object: &impl Store,
+    record: &impl Store,
+    time: Duration,
+) -> Result<(), String> {
+    let end = Instant::now() + time;
+    let read = timeout_at(end, record.read()).await;
+    read.map_err(|_| "it has not answered in time: try again")?.map_err(|why| why.to_string())?;
+    match timeout_at(end, try_write(object, record)).await {
+        Ok(TrialResult::CannotWrite(why)) => Err(format!("a write fails: {why}")),
+        Ok(TrialResult::MayWrite(_) | TrialResult::CannotRead) | Err(_) => Ok(()),
+    }
 }
 
 impl TrialResult {
@@ -145,6 +148,29 @@ mod tests {
 
     fn at(seconds: u64) -> Moment {
         Moment::default().plus(Span::from_secs(seconds))
+    }
+
+    /// It has no object, and takes no write to its end.
+    struct Stalls {
+        answers_reads: bool,
+    }
+
+    impl Store for Stalls {
+        async fn read(&self) -> Result<Option<Object>, Failure> {
+            if self.answers_reads { Ok(None) } else { std::future::pending().await }
+        }
+
+        async fn swap(&self, _: Option<&str>, _: &[u8]) -> Result<Swap, Failure> {
+            std::future::pending().await
+        }
+    }
+
+    #[tokio::test]
+    async fn new_files_need_at_least_a_read_in_time() {
+        for answers_reads in [false, true] {
+            let store = Stalls { answers_reads };
+            assert_eq!(try_files(&store, &store, Duration::ZERO).await.is_ok(), answers_reads);
+        }
     }
 
     #[test]
