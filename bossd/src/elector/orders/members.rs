@@ -264,7 +264,8 @@ fn not_yet(snapshot: &Snapshot, features: impl Fn(&str) -> Option<u64>) -> Optio
     }
     if !silent.is_empty() {
         waits.push(format!(
-            "start bossd on {}, whose version is unknown because it has not connected",
+            "start bossd on {}, whose version is unknown because it has not connected (if it is lost, \
+             see MEMBERS AND ADDRESSES in bossd(8))",
             names(&silent)
         ));
     }

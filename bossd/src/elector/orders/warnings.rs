@@ -118,8 +118,8 @@ impl MemberWarnings {
         }
     }
 
-    /// Returns the clause for a drain of a node whose vote is needed because others are missing. An
-    /// operator drains a server to stop it.
+    /// Returns the clause for a drain of a node whose vote is needed. An operator drains a server to stop
+    /// it.
     pub(super) fn needed_vote(&self, command: &Command, leader: &Snapshot) -> Option<String> {
         let Command::Drain { node, .. } = command else { return None };
         let (there, lost) = self.there_and_lost(leader, *node != leader.me);
@@ -128,7 +128,12 @@ impl MemberWarnings {
         // Otherwise there is no boss after the drain anyway, unless a lost server is only cut off.
         let is_voter = |it: &NodeId| members.find(it).is_some_and(|it| it.kind == Kind::Voter);
         let has_other = there.iter().any(|it| *it != node && is_voter(it));
-        (is_needed && has_other && !lost.is_empty()).then(|| {
+        (is_needed && has_other).then(|| {
+            if lost.is_empty() {
+                return format!(
+                    ". There is no third vote, so there is no boss while {node} is stopped"
+                );
+            }
             format!(
                 ". Do not stop {node} now: without {}, the cluster needs its vote for a boss",
                 joined(&lost)

@@ -137,6 +137,10 @@ fn a_drain_warns_if_the_vote_of_its_node_is_needed() {
         let told = told(name, leader(false)).expect("gamma is lost");
         assert!(told.contains(&format!("Do not stop {name} now: without gamma,")), "{told}");
     }
+    let mut two = leader(true);
+    let members = &mut Arc::make_mut(&mut two.state).members;
+    *members = members.with(&NodeId::new("gamma"), None).expect("valid");
+    assert!(told("alpha", two).is_some_and(|it| it.ends_with("no boss while alpha is stopped")));
 }
 
 #[test]
