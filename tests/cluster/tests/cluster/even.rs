@@ -75,7 +75,8 @@ fn two_of_four_nodes_have_no_boss_and_three_of_four_have_one() {
     // Half of the nodes lose their power, including the boss. When one returns, there are three.
     let with_boss = if one.contains(&second.index) { one } else { other };
     let rest = if one.contains(&second.index) { other } else { one };
-    for index in with_boss {
+    // The boss dies last. Otherwise the other one could still give a third vote to a successor.
+    for index in with_boss.iter().filter(|index| **index != second.index).chain([&second.index]) {
         bed.host_dies(*index);
     }
     each_asks_in_vain(&mut bed, &[rest]);
