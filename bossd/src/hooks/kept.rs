@@ -243,7 +243,14 @@ impl Kept {
         }
     }
 
-    /// Returns how many links were added around the copies. This waits for no disk.
+    /// Prepares a call of the copy: links the present neighbours, and removes the links of former ones.
+    pub(crate) fn renew_neighbours(&self, path: &Path) {
+        if let Some(copy) = &self.copy {
+            self.memory.links.renew(path, copy);
+        }
+    }
+
+    /// Returns how many links were added or removed around the copies. This waits for no disk.
     pub(crate) fn links(&self) -> u32 {
         self.memory.links.count()
     }
@@ -259,7 +266,7 @@ impl Kept {
             // At once: a thread that makes a link may hold the lock while the run directory hangs.
             return differ;
         }
-        // Counted last, because a new link hides a difference.
+        // Counted last, because a change of the links hides a difference.
         let _alone = neighbours::alone();
         if self.links() == links { differ } else { Ok(true) }
     }

@@ -96,15 +96,15 @@ pub(super) enum Compared {
     /// The same, but the hook is a link whose target has this error. So the directory of the target may
     /// have been left out.
     SameButTarget(String),
-    /// It had others, so it may have missed a pid file, or removed only the link to a file.
+    /// It had others, so it may have missed a pid file or a free lock, or removed only the link to a file.
     Different,
     /// The disk has failed, with this directory and error, or has not answered in time.
     Unknown(Option<String>),
 }
 
 /// Compares the neighbours of an unchecked copy whose demote has succeeded with this time `left`.
-/// `links` is their count from before its start. A difference is recorded, and missing links are
-/// made: the copies of other hooks and a later process use them too.
+/// `links` is their count from before its start. A difference is recorded, and the links are
+/// renewed: the copies of other hooks and a later process use them too.
 pub(super) async fn compare(call: &Call, links: u32, left: Span) -> Compared {
     let compared = async {
         loop {
@@ -136,7 +136,7 @@ fn compare_now(hook: &Hook, links: u32) -> Option<Compared> {
         Ok(true) => {
             // First, because the disk may stop answering before the links are made.
             kept.doubt();
-            kept.show_neighbours(hook.script());
+            kept.renew_neighbours(hook.script());
             Compared::Different
         }
         Err(error) => Compared::Unknown(Some(error.to_string())),
@@ -192,8 +192,10 @@ fn choose(hook: &Hook, event: HookEvent, now: Option<Now>) -> Result<HookProgram
     }
     if let Some(copy) = &kept.copy {
         check(copy)?;
-        if now.is_some() {
-            kept.show_neighbours(script);
+        match (now, event) {
+            (Some(_), HookEvent::Demote) => kept.renew_neighbours(script),
+            (Some(_), _) => kept.show_neighbours(script),
+            (None, _) => {}
         }
         return Ok(HookProgram::with(hook, copy.clone(), true));
     }

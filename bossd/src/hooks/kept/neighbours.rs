@@ -1,6 +1,8 @@
 //! Links files next to the copy of a hook. Scripts read other files next to them, or one directory
 //! up, by the path that they were called with.
 
+use std::collections::BTreeSet;
+use std::ffi::OsString;
 use std::fs::{self, DirEntry};
 use std::io;
 use std::iter;
@@ -9,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// Counts the links that are added around the copies of one promote.
+/// Counts the links that are added or removed around the copies of one promote.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Links(Arc<AtomicU32>);
 
@@ -28,7 +30,33 @@ impl Links {
         }
     }
 
-    /// The same for some entries of one of the [`places`]. Returns the new links.
+    /// The same right before a call. This also removes the links whose files are gone, because a copy cannot
+    /// take a lock with such a name. Until then they stay: a service that restarts writes its pid file anew.
+    pub(super) fn renew(&self, hook: &Path, copy: &Path) {
+        for (from, to) in places(hook, copy) {
+            if let Ok(around) = names(&from) {
+                for link in stale_links(&from, &around, to) {
+                    self.remove_if_stale(&link);
+                }
+            }
+            self.show_directory(&from, to, |_| true);
+        }
+    }
+
+    /// Returns whether the link is gone. A file that a copy has written in its place stays for the comparison.
+    pub(super) fn remove_if_stale(&self, link: &Path) -> bool {
+        let Ok(file) = fs::read_link(link) else { return true };
+        if !file.symlink_metadata().is_err_and(|error| error.kind() == io::ErrorKind::NotFound) {
+            return false;
+        }
+        let _alone = alone();
+        // The disk of the file may have taken long.
+        let is_removed = link.is_symlink() && fs::remove_file(link).is_ok();
+        self.0.fetch_add(is_removed.into(), Ordering::Release);
+        is_removed
+    }
+
+    /// Links some entries of one of the [`places`]. Returns the new links.
     pub(super) fn show_directory(
         &self,
         from: &Path,
@@ -51,7 +79,7 @@ impl Links {
     }
 }
 
-/// Returns whether `copy` has other files around it than `hook`: a link is missing, or a file was
+/// Returns whether `copy` has other files around it than `hook`: a link is missing or stale, or a file was
 /// written in place of one. `copies` are all copies of the promote. If the disk fails, the
 /// error names the first directory that cannot be read.
 pub(super) fn differ(hook: &Path, copy: &Path, copies: &[PathBuf]) -> io::Result<bool> {
@@ -59,9 +87,10 @@ pub(super) fn differ(hook: &Path, copy: &Path, copies: &[PathBuf]) -> io::Result
         |path: PathBuf| !path.is_symlink() && !copies.iter().any(|copy| copy.starts_with(&path));
     let mut found = Ok(false);
     for (from, to) in places(hook, copy) {
-        let is_missing = |entry: &DirEntry| to.join(entry.file_name()).symlink_metadata().is_err();
-        match fs::read_dir(&from).and_then(Iterator::collect::<io::Result<Vec<_>>>) {
+        let is_missing = |name: &OsString| to.join(name).symlink_metadata().is_err();
+        match names(&from) {
             Ok(around) if around.iter().any(is_missing) => return Ok(true),
+            Ok(around) if !stale_links(&from, &around, to).is_empty() => return Ok(true),
             Err(error) if error.kind() != io::ErrorKind::NotFound => {
                 let named = io::Error::new(error.kind(), format!("{}: {error}", from.display()));
                 found = found.and(Err(named));
@@ -90,6 +119,20 @@ pub(super) fn places<'c>(hook: &Path, copy: &'c Path) -> impl Iterator<Item = (P
         Some((target.parent()?.to_owned(), copy.parent()?))
     });
     own.chain(of_target.flatten())
+}
+
+/// Returns the links in `to` that lead to a name that `from` does not have. This reads only `to`, which can
+/// also have links to the disks of other hooks.
+fn stale_links(from: &Path, around: &BTreeSet<OsString>, to: &Path) -> Vec<PathBuf> {
+    let is_stale = |entry: &DirEntry| {
+        let name = entry.file_name();
+        !around.contains(&name) && entry.path().read_link().is_ok_and(|it| it == from.join(name))
+    };
+    entries(to).filter(is_stale).map(|entry| entry.path()).collect()
+}
+
+fn names(directory: &Path) -> io::Result<BTreeSet<OsString>> {
+    fs::read_dir(directory)?.map(|entry| Ok(entry?.file_name())).collect()
 }
 
 fn entries(directory: &Path) -> impl Iterator<Item = DirEntry> {

@@ -3,9 +3,8 @@
 //! disk hangs by then.
 
 use std::collections::BTreeSet;
-use std::fs::{self, DirEntry};
-use std::io::ErrorKind;
-use std::path::{Path, PathBuf};
+use std::fs::DirEntry;
+use std::path::PathBuf;
 
 use super::neighbours::{self, Links};
 use crate::hooks::directory::Hook;
@@ -19,7 +18,7 @@ pub(crate) struct NewFiles {
     /// Each hook with its copy.
     hooks: Vec<(PathBuf, PathBuf)>,
     links: Links,
-    /// Only these links are removed again.
+    /// Only these links are removed before a demote.
     made: BTreeSet<PathBuf>,
 }
 
@@ -35,7 +34,7 @@ impl NewFiles {
 
     /// Links each new file, and removes the link when the file is gone. This waits for the disk.
     pub(crate) fn link(&mut self) {
-        self.made.retain(|link| !remove_if_stale(link));
+        self.made.retain(|link| !self.links.remove_if_stale(link));
         let mut seen = BTreeSet::new();
         for (from, to) in self.hooks.iter().flat_map(|(hook, copy)| neighbours::places(hook, copy))
         {
@@ -50,12 +49,4 @@ impl NewFiles {
 /// flock(1) follows such a link.
 fn is_no_lock(entry: &DirEntry) -> bool {
     entry.file_type().is_ok_and(|kind| !kind.is_dir() && !kind.is_symlink())
-}
-
-/// Returns whether the link is gone. A file that a copy has written in its place stays for the comparison.
-fn remove_if_stale(link: &Path) -> bool {
-    let Ok(file) = fs::read_link(link) else { return true };
-    let is_stale = file.symlink_metadata().is_err_and(|error| error.kind() == ErrorKind::NotFound);
-    // The disk of the file may have taken long.
-    is_stale && link.is_symlink() && fs::remove_file(link).is_ok()
 }

@@ -253,3 +253,21 @@ fn a_file_that_is_newer_than_the_promote_has_a_link_for_as_long_as_it_exists() {
     assert!(beside("written").is_file(), "the comparison must find it");
     assert!(beside("old").is_symlink(), "a service that restarts writes its pid file anew");
 }
+
+#[test]
+fn a_stale_link_is_a_difference_that_its_removal_does_not_hide() {
+    let bench = Bench::new();
+    fs::create_dir(bench.path("lock")).expect("ours");
+    let hook = bench.keep(&[bench.hook("10-a", "#!/bin/sh\n")]).remove(0);
+    let kept = hook.kept.as_ref().expect("kept");
+    let beside = |name| kept.copy.as_ref().expect("a copy").with_file_name(name);
+    let differs = |links| kept.had_other_neighbours(&hook.path, links).expect("readable");
+    std::os::unix::fs::symlink("4711", beside("of-the-copy")).expect("ours");
+    let before = kept.links();
+    assert!(!differs(before));
+    fs::remove_dir(bench.path("lock")).expect("ours");
+    assert!(differs(before));
+    kept.renew_neighbours(&hook.path);
+    assert!(differs(before) && !differs(kept.links()));
+    assert!(!beside("lock").is_symlink() && beside("of-the-copy").is_symlink());
+}

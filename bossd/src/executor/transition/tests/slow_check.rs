@@ -243,6 +243,43 @@ fn a_copy_that_has_missed_nothing_needs_no_permission_for_a_second_call() {
     });
 }
 
+/// Promotes a hook that does nothing while its lock is taken. The lock is linked, and then freed.
+async fn promoted_with_a_stale_link() -> (Queue, Sender<()>) {
+    let bench = Bench::new();
+    let locks = BY_PID_FILE.replace("[ -e $d/job.pid ]", "(set -C; : >$d/lock) && rm $d/lock");
+    bench.hook("10-a", &locks);
+    for file in ["log", "go", "lock"] {
+        bench.touch(file);
+    }
+    let mut queue = Queue::new(bench);
+    queue.permit(3);
+    assert!(matches!(queue.next().await, Some(Outcome::Promoted { success: true, .. })));
+    let busy = busy().await;
+    std::fs::remove_file(queue.bench.path("lock")).expect("ours");
+    (queue, busy)
+}
+
+#[test]
+fn a_hook_is_called_again_if_a_stale_link_has_kept_its_copy_from_a_lock() {
+    with_one_thread(async {
+        let (mut queue, busy) = promoted_with_a_stale_link().await;
+        assert_eq!(demoted_with_late_check(&mut queue, busy).await, ["idle", "stopped"]);
+    });
+}
+
+#[test]
+fn no_stale_link_keeps_the_copy_of_a_changed_hook_from_its_lock() {
+    with_one_thread(async {
+        let (mut queue, busy) = promoted_with_a_stale_link().await;
+        drop(busy);
+        queue.bench.hook("10-a", "echo changed >>@/log");
+        std::fs::write(queue.bench.path("go"), "go").expect("ours");
+        queue.demote(3, LONG, true);
+        assert!(matches!(queue.next().await, Some(Outcome::Demoted { success: true })));
+        assert_eq!(queue.bench.lines("log").pop().as_deref(), Some("stopped"));
+    });
+}
+
 /// A part of the warning for a success without a comparison.
 const NOT_COMPARED: &str = "check that its job has ended";
 
