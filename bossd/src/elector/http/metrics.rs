@@ -64,7 +64,7 @@ fn cluster(out: &mut Text, view: &View<'_>) {
     let help = "The epoch of the latest boss, which grows with each change; 0 before the first.";
     // An attached observer hears of a boss before it gets the cluster state with that epoch.
     let listed = status.history.first().map(|latest| latest.epoch);
-    let epoch = listed.max(status.boss.as_ref().map(|boss| boss.epoch)).unwrap_or_default();
+    let epoch = listed.unwrap_or_default().max(view.seen_epoch);
     out.one(Gauge, "boss_epoch", help, epoch as f64);
     let help = "How many bosses this server has seen since bossd has started.";
     out.one(Counter, "boss_changes_total", help, history.bosses as f64);
@@ -175,6 +175,7 @@ mod tests {
         let mut view = View {
             status,
             history: &history,
+            seen_epoch: 0,
             boss: None,
             role: Some("red"),
             if_lost: "",
@@ -217,8 +218,9 @@ mod tests {
     fn the_epoch_is_that_of_a_boss_that_the_history_does_not_have_yet() {
         let mut status = status();
         let epoch = status.history[0].epoch + 1;
-        status.boss.as_mut().expect("alpha").epoch = epoch;
-        let text = rendered(&status, |_| (), Format::Text);
+        // It has ended already.
+        status.boss = None;
+        let text = rendered(&status, |view| view.seen_epoch = epoch, Format::Text);
         assert!(text.contains(&format!("\nboss_epoch {epoch}\n")), "{text}");
     }
 

@@ -64,6 +64,8 @@ pub struct View<'s> {
     /// As [`present`](super::view::posture::present) returns it.
     pub status: &'s Status,
     pub history: &'s History,
+    /// The highest epoch that this node has seen act since its start.
+    pub seen_epoch: u64,
     /// The epoch in which this node is boss now, according to [`Acting`].
     pub boss: Option<Epoch>,
     /// The role that this node has now, likewise.

@@ -78,6 +78,7 @@ impl Site {
             instance: file.and_then(|file| crate::config::instance_of(file)),
             status,
             history: shown.history(),
+            seen_epoch: shown.picture.chronicle().latest(),
             if_lost: shown.if_lost(),
             tasks: &tasks,
             now_s: clock::wall_s(),

@@ -15,6 +15,7 @@ use crate::elector::peers::Frame;
 use crate::elector::peers::health::HealthAlarm;
 use crate::elector::peers::presence::{Absence, MOST_TROUBLES, PresenceReport, Youngest};
 use crate::elector::peers::wire::{Said, encode};
+use crate::elector::view::chronicle::Chronicle;
 use crate::elector::view::picture::Picture;
 use crate::state::extensions::to_bytes;
 
@@ -46,9 +47,16 @@ pub struct Bulletin {
     presence: Option<NewsPart>,
     said: VecDeque<NewsPart>,
     alive: Arc<[u8]>,
+    chronicle: Option<Chronicle>,
 }
 
 impl Bulletin {
+    /// Returns the times of the bosses for a new connection. They count back from `now`, so each gets a
+    /// frame of its own. The first bulletin has none.
+    pub fn sights(&self, now: Moment) -> Option<Arc<[u8]>> {
+        encoded(&Frame::new(kind::SIGHTS, to_bytes(&self.chronicle.as_ref()?.sights(now))))
+    }
+
     /// Returns the frames that an observer does not have yet, or a sign of life if there are none.
     /// `told` is the number of the last bulletin that it got on this connection. `has` is the version of
     /// the cluster state that it has from elsewhere.
@@ -88,8 +96,9 @@ pub struct Editor {
 impl Default for Editor {
     fn default() -> Self {
         let alive = encoded(&Frame::new(kind::ALIVE, Vec::new())).unwrap_or_default();
-        let (state, leader, presence) = (None, None, None);
-        let last = Bulletin { number: 0, state, leader, presence, said: VecDeque::new(), alive };
+        let (state, leader, presence, chronicle) = (None, None, None, None);
+        let said = VecDeque::new();
+        let last = Bulletin { number: 0, state, leader, presence, said, alive, chronicle };
         let never = Moment::default();
         Self {
             last,
@@ -180,6 +189,7 @@ impl Editor {
             return None;
         }
         (self.last.number, self.at) = (number, now);
+        self.last.chronicle = Some(picture.chronicle().clone());
         Some(self.last.clone())
     }
 }

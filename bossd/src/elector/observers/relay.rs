@@ -322,7 +322,10 @@ async fn tell(
             removed.this_server
         };
         let bulletin = Arc::clone(&bulletins.borrow_and_update());
-        let frames = bulletin.after(told, attach.has);
+        let mut frames = bulletin.after(told, attach.has);
+        if told.is_none() {
+            frames.extend(bulletin.sights(clock::now()));
+        }
         told = Some(bulletin.number);
         drop(bulletin);
         if !frames.is_empty() {

@@ -37,6 +37,8 @@ pub mod kind {
     pub const ALIVE: u16 = 88;
     /// What the observer says about itself: a [`Report`](super::Report).
     pub const REPORT: u16 = 89;
+    /// When the bosses so far have acted, once for each connection. The body is the same between members.
+    pub const SIGHTS: u16 = 90;
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -99,6 +99,11 @@ impl Chronicle {
         self.revision
     }
 
+    /// Returns the highest epoch that this elector has seen act.
+    pub(in crate::elector) fn latest(&self) -> u64 {
+        self.latest
+    }
+
     /// Records the epoch of the boss that acts now, if one is known. Epochs that the cluster state
     /// has dropped are dropped here too.
     pub fn look(&mut self, now: Moment, wall_s: u64, snapshot: &Snapshot) {

@@ -115,6 +115,10 @@ impl Picture {
         History { members, ..bosses }
     }
 
+    pub(in crate::elector) fn chronicle(&self) -> &Chronicle {
+        &self.background.chronicle
+    }
+
     /// Returns the text of the history for the state directory.
     pub(in crate::elector) fn saved_history(&self) -> String {
         let bosses = self.history().entries.iter().filter_map(SavedTimes::of).collect();

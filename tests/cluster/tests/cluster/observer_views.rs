@@ -104,3 +104,18 @@ fn an_observer_claims_nothing_that_only_a_member_can_know_or_do() {
         assert_ne!(answers(&bed, words, wanted).0, Some(0), "{words:?}");
     }
 }
+
+#[test]
+fn an_observer_that_starts_late_learns_since_when_the_boss_acts() {
+    let mut bed = Bed::prepare_at(&quick(&["alpha", "web-1"]), &observers::places(2));
+    attach(&bed);
+    bed.start_node(0).expect("started");
+    says(&mut bed, 0, "a boss that has acted for a while", |status| {
+        status.boss.as_ref().is_some_and(|boss| boss.since_ms > Some(2_000))
+    });
+    bed.start_node(1).expect("started");
+    bed.until("the same age on both", |seen| {
+        let age = |node: usize| seen[node].status()?.boss.as_ref()?.since_ms;
+        (age(0)?.abs_diff(age(1)?) < 1_000).then_some(())
+    });
+}

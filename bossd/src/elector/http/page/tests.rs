@@ -54,6 +54,7 @@ impl Case {
         let page = render(&View {
             status: &self.status,
             history: &self.history,
+            seen_epoch: 0,
             boss: self.boss,
             role: self.role,
             if_lost: self.if_lost,

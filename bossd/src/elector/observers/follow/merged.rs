@@ -238,6 +238,10 @@ impl Merged {
                 let kind = members::kind::SAY;
                 return Ok(vec![received(member, source.incarnation, kind, frame.body)]);
             }
+            kind::SIGHTS => {
+                let kind = members::kind::SIGHTS;
+                return Ok(vec![received(member, source.incarnation, kind, frame.body)]);
+            }
             // A sign of life, or something that only a later version knows.
             _ => {}
         }
