@@ -30,6 +30,7 @@ pub struct Member {
     /// The latest round trip time; `None` for the node that answers and before the first.
     pub rtt_us: Option<u64>,
     /// The time since it was last heard; `None` for the node that answers and for one never heard.
+    /// For a store that is lost, the time since its first failure.
     pub last_seen_ms: Option<u64>,
     /// Set while it is out of service.
     pub drained: Option<Drained>,

@@ -32,8 +32,8 @@ pub(super) struct Seat {
     no_address: Option<String>,
     pub(super) rival: LastRival,
     signature: SignatureWait,
-    /// Since when each report has had a trouble, in seconds since 1970.
-    failing_since_s: Option<u64>,
+    /// Since when each report has had a trouble, also in seconds since 1970.
+    failing_since: Option<(Moment, u64)>,
     /// The end of the credentials in use.
     expiry: Option<Expiry>,
     told: LoggedState,
@@ -53,7 +53,7 @@ impl Seat {
             no_address: None,
             rival: LastRival::default(),
             signature: SignatureWait::default(),
-            failing_since_s: None,
+            failing_since: None,
             expiry: None,
             told: LoggedState::default(),
         }
@@ -189,15 +189,15 @@ impl Seat {
         view.trouble = trouble.or(of_proxy).or(refused).or_else(unknown);
         let unfit = self.fitness.unfit();
         let (checked_s, typical) = (self.fitness.checked_s(), self.fitness.typical());
-        let since = |_| self.failing_since_s.unwrap_or_else(clock::wall_s);
-        let failing_since_s = view.trouble.as_ref().map(since);
-        self.failing_since_s = failing_since_s;
+        let since = |_| self.failing_since.unwrap_or_else(|| (now, clock::wall_s()));
+        self.failing_since = view.trouble.as_ref().map(since);
         let mut facts = StoreFacts {
             view,
             unfit,
             cannot_write,
             is_missing: self.is_missing,
-            failing_since_s,
+            failing_since_s: self.failing_since.map(|(_, wall_s)| wall_s),
+            failing_for: self.failing_since.map(|(at, _)| at.elapsed(now)),
             checked_s,
             check_overdue: self.fitness.overdue(clock::wall_s()).map(str::to_owned),
             typical,

@@ -27,6 +27,8 @@ pub struct StoreFacts {
     pub is_missing: bool,
     /// When the trouble in the view began, in seconds since 1970.
     pub failing_since_s: Option<u64>,
+    /// How long ago that was.
+    pub failing_for: Option<Span>,
     /// When it was last tested, in seconds since 1970.
     pub checked_s: Option<u64>,
     /// How long a write usually took then.
@@ -76,6 +78,7 @@ pub(super) fn complete(member: &mut Member, facts: Option<&StoreFacts>, snapshot
         cannot_write,
         is_missing,
         failing_since_s,
+        failing_for,
         checked_s,
         typical,
         check_overdue,
@@ -104,7 +107,9 @@ pub(super) fn complete(member: &mut Member, facts: Option<&StoreFacts>, snapshot
     let trouble = unfit.clone().or_else(|| view.trouble.as_ref().map(with_remedy));
     member.connected = votes || (answers && trouble.is_none());
     member.presence = Some(if member.connected { Presence::Connected } else { Presence::Lost });
-    member.last_seen_ms = view.answered.map(Span::as_millis);
+    // N7: the last answer can be minutes older than the loss.
+    let lost = failing_for.filter(|_| !member.connected);
+    member.last_seen_ms = view.answered.map(|ago| lost.unwrap_or(ago).as_millis());
     let took = view.answered.map(|_| view.took);
     member.rtt_us = took.map(|took| took.as_nanos() / 1_000);
     // A single failure is repeated, and changes nothing.
@@ -112,7 +117,7 @@ pub(super) fn complete(member: &mut Member, facts: Option<&StoreFacts>, snapshot
         (!votes).then(|| trouble.unwrap_or_else(|| without_vote(view, *is_missing).to_owned()));
     member.vote_lost = trouble.clone().filter(|_| member.connected);
     member.store = Some(StoreStatus {
-        answered_ms: member.last_seen_ms,
+        answered_ms: view.answered.map(Span::as_millis),
         took_ms: took.map(Span::as_millis),
         longest_ms: view.answered.map(|_| view.longest.as_millis()),
         checked_s: *checked_s,
@@ -214,6 +219,18 @@ mod tests {
         assert!(!store(&status).connected);
         let wanted = "beta cannot use gamma: since 2026-09-21 14:13:20 UTC, 503";
         assert!(reasons(&status).contains(wanted), "{}", reasons(&status));
+    }
+
+    #[test]
+    fn a_store_is_lost_since_its_first_failure_and_not_since_its_last_answer() {
+        let mut facts = StoreFacts { failing_for: Some(Span::from_secs(2)), ..facts() };
+        facts.view.answered = Some(Span::from_secs(290));
+        facts.view.trouble = Some("503".to_owned());
+        for (votes, wanted) in [(true, 290_000), (false, 2_000)] {
+            let status = with_store(Some(facts.clone()), votes);
+            let (member, store) = of(&status).expect("a store");
+            assert_eq!((member.last_seen_ms, store.answered_ms), (Some(wanted), Some(290_000)));
+        }
     }
 
     #[test]

@@ -136,7 +136,7 @@ fn a_trouble_keeps_the_time_of_its_beginning_until_it_ends() {
     assert_eq!(since(&mut seat, None), None, "the first check is no failure");
     let before = clock::wall_s();
     assert!(since(&mut seat, Some("403")) >= Some(before));
-    seat.failing_since_s = Some(7);
+    seat.failing_since = Some((clock::now(), 7));
     assert_eq!(since(&mut seat, Some("503")), Some(7));
     assert_eq!(since(&mut seat, None), None);
     assert!(since(&mut seat, Some("403")) >= Some(before));
