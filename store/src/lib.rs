@@ -36,6 +36,7 @@ pub use client::Client;
 pub use credentials::Credentials;
 pub use expiry::Expiry;
 pub use place::{Kind, Place};
+pub use tls::RELOAD;
 
 /// The longest object that is read or written: a cluster state of 64 KiB, its signature, and the text
 /// around them.

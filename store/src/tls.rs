@@ -123,8 +123,7 @@ impl Tls {
 }
 
 /// bossd reads the files only at its start and at a reload, so the file on the disk may be right.
-pub(crate) const RELOAD: &str =
-    "A changed file needs `bossctl reload`, a systemd credential a restart";
+pub const RELOAD: &str = "A changed file needs `bossctl reload`, a systemd credential a restart";
 
 fn distrust(host: &str, why: &CertificateError, error: &io::Error) -> String {
     match why {

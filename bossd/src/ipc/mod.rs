@@ -154,6 +154,8 @@ pub enum Part {
     Store,
     /// The disk of the state directory, which is likely to refuse the next write.
     Disk,
+    /// Files for a store that have failed their trial in a reload.
+    RefusedStoreFiles,
 }
 
 #[derive(Debug, Clone, Serialize, Deserialize)]

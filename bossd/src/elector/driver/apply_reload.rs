@@ -27,7 +27,13 @@ const PREPARING: Span = Span::from_secs(4);
 const WAITING: usize = 256;
 
 /// The result of a check, with its number.
-pub(super) type CheckedFiles = (u64, Result<Box<Prepared>, Vec<String>>);
+pub(super) type CheckedFiles = (u64, Result<Box<Prepared>, RefusedFiles>);
+
+pub(super) enum RefusedFiles {
+    Invalid(Vec<String>),
+    /// They have failed their trial with the store, for this reason.
+    ByStore(String),
+}
 
 /// The reloads in progress.
 pub(in crate::elector) struct Reloading {
@@ -103,8 +109,8 @@ impl Driver {
         let thread = std::thread::Builder::new().name("reload".to_owned());
         let store_accepts = self.try_store_files(files.store.as_ref());
         let check = move || {
-            let prepared = prepare(files, &before)?;
-            store_accepts().map(|()| Box::new(prepared)).map_err(|why| vec![why])
+            let prepared = prepare(files, &before).map_err(RefusedFiles::Invalid)?;
+            store_accepts().map(|()| Box::new(prepared)).map_err(RefusedFiles::ByStore)
         };
         let started = thread.spawn(move || drop(done.send((number, check()))));
         if let Err(error) = started {
@@ -127,7 +133,11 @@ impl Driver {
         if self.reloading.until.is_none() || number != self.reloading.checks {
             return;
         }
-        let taken = found.and_then(|prepared| self.take(*prepared));
+        let taken = match found {
+            Ok(prepared) => self.take(*prepared),
+            Err(RefusedFiles::Invalid(problems)) => Err(problems),
+            Err(RefusedFiles::ByStore(why)) => Err(vec![self.refuse_store_files(&why)]),
+        };
         self.answer_executor(taken);
         self.pictured = None;
     }

@@ -53,26 +53,36 @@ impl Driver {
 
     /// Uses the certificates in use, and other files for the store if there are any.
     pub(super) fn renew_store(&mut self, files: Option<StoreFiles>) {
+        if files.is_some() {
+            self.background.set_trouble(Part::RefusedStoreFiles, None);
+        }
         let (background, peers, tls) = (&self.background, &self.peers, &self.tls);
         self.store.renew(files, |place| record_text(place, background, peers, tls));
         self.background.set_trouble(Part::Store, self.store.trouble());
     }
 
     /// Has the files of a reload tried if this server depends on the store. Otherwise they may be for the
-    /// next store. Returns a wait for another thread, which tells why the reload is refused.
+    /// next store. Returns a wait for another thread, which tells why the trial has failed.
     pub(super) fn try_store_files(
         &self,
         files: Option<&StoreFiles>,
     ) -> impl FnOnce() -> Result<(), String> + use<> {
         let files = files.filter(|_| !all_are_here(&self.node, self.background.me()));
         let tried = files.and_then(|files| self.store.try_files(files, &self.node));
-        move || match tried.and_then(|tried| tried.blocking_recv().ok()) {
-            Some(Err(why)) => Err(format!(
-                "the other server is not connected, so this one needs the store. Do not restart bossd \
-                 with the new [store] credentials or ca, because their trial has failed: {why}"
-            )),
-            Some(Ok(())) | None => Ok(()),
-        }
+        move || tried.and_then(|tried| tried.blocking_recv().ok()).unwrap_or(Ok(()))
+    }
+
+    /// Handles a trial that has failed, and returns the answer for the reload. The status warns too, because
+    /// a signal gets no answer.
+    pub(super) fn refuse_store_files(&mut self, why: &str) -> String {
+        let alarm = "a reload has refused the new [store] credentials or ca, but a restart would use \
+                     them: correct them, and run `bossctl reload --wait`";
+        self.background.set_trouble(Part::RefusedStoreFiles, Some(alarm.to_owned()));
+        let why = why.strip_suffix(::store::RELOAD).unwrap_or(why).trim_end();
+        format!(
+            "the other server is not connected, so this one needs the store. Do not restart bossd with \
+             the new [store] credentials or ca, because their trial has failed: {why}"
+        )
     }
 
     /// Has the store checked or read if it is time for that.

@@ -73,7 +73,8 @@ pub(super) async fn try_files(
     read.map_err(|_| "it has not answered in time: try again")?.map_err(|why| why.to_string())?;
     match timeout_at(end, try_write(object, record)).await {
         Ok(TrialResult::CannotWrite(why)) => Err(format!("a write fails: {why}")),
-        Ok(TrialResult::MayWrite(_) | TrialResult::CannotRead) | Err(_) => Ok(()),
+        Ok(TrialResult::CannotRead) => Err("no write could be tried: try again".to_owned()),
+        Ok(TrialResult::MayWrite(_)) | Err(_) => Ok(()),
     }
 }
 
@@ -239,6 +240,27 @@ mod tests {
         ] {
             assert_eq!(try_write(&ReadOnly(beside.into()), &ReadOnly(record.into())).await, wanted);
         }
+    }
+
+    /// It answers one read, and fails from then on.
+    #[derive(Default)]
+    struct Breaks(std::cell::Cell<bool>);
+
+    impl Store for Breaks {
+        async fn read(&self) -> Result<Option<Object>, Failure> {
+            if self.0.replace(true) { Err(Failure::Unknown("503".to_owned())) } else { Ok(None) }
+        }
+
+        async fn swap(&self, _: Option<&str>, _: &[u8]) -> Result<Swap, Failure> {
+            Err(Failure::Unknown("503".to_owned()))
+        }
+    }
+
+    #[tokio::test]
+    async fn new_files_are_refused_if_the_store_fails_after_the_first_read() {
+        let store = Breaks::default();
+        let why = try_files(&store, &store, FOR_NEW_FILES).await.expect_err("they may only read");
+        assert!(why.ends_with("try again"), "{why}");
     }
 
     #[test]

@@ -52,17 +52,24 @@ fn a_boss_that_acts_alone_refuses_a_reload_with_credentials_that_would_stop_it()
             code == Some(1) && said.contains("needs the store") && said.contains(why),
             "{said}"
         );
+        assert!(!said.contains("A changed file needs"), "{said}");
+    };
+    let warns = |bed: &Bed| {
+        let alarms = bed.status_of(boss.index).alarms;
+        alarms.iter().any(|alarm| alarm.text.contains("a restart would use them"))
     };
     with_credentials(&bed, "user = boss\npassword = of-etcd\n");
     is_refused(&bed, "another kind of store");
     with_reader_keys(&bed);
     is_refused(&bed, "a write fails: the store refuses the credentials");
+    until("the warning", || warns(&bed).then_some(()));
     // Its promise is renewed with the former keys.
     let before = store.count("PUT web");
     until("another write", || (store.count("PUT web") > before).then_some(()));
 
     with_credentials(&bed, "aws_access_key_id = next\naws_secret_access_key = x\n");
     assert!(reload(&bed, boss.index).taken);
+    until("the end of the warning", || (!warns(&bed)).then_some(()));
     renewals(&mut bed, &boss, 5);
     bed.judge(Some(&boss));
 }
