@@ -243,11 +243,16 @@ impl Kept {
         }
     }
 
-    /// Prepares a call of the copy: links the present neighbours, and removes the links of former ones.
-    pub(crate) fn renew_neighbours(&self, path: &Path) {
-        if let Some(copy) = &self.copy {
-            self.memory.links.renew(path, copy);
-        }
+    /// Returns the links around the copy whose files are gone. It cannot take a lock with such a name.
+    pub(crate) fn stale_links(&self, path: &Path) -> Vec<PathBuf> {
+        self.copy.as_ref().map(|copy| neighbours::stale_links(path, copy)).unwrap_or_default()
+    }
+
+    /// Removes them, and returns whether any has gone. Call this only after the copy has run with them: it
+    /// may write through one, and a service that restarts writes its pid file anew.
+    pub(crate) fn remove_stale_links(&self, path: &Path) -> bool {
+        let stale = self.stale_links(path).into_iter();
+        stale.filter(|link| self.memory.links.remove_if_stale(link)).count() > 0
     }
 
     /// Returns how many links were added or removed around the copies. This waits for no disk.

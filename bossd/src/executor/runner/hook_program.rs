@@ -57,7 +57,7 @@ impl HookProgram {
 #[derive(Debug)]
 pub(super) enum Found {
     Checked(HookProgram),
-    /// The copy, because the check had no result in time, or the disk has failed.
+    /// The copy, because the check had no result in time, the disk has failed, or a link is stale.
     Unchecked(HookProgram),
 }
 
@@ -71,6 +71,9 @@ pub(super) async fn find(call: &Call, patience: Span) -> Result<Found, String> {
         let program = choose(&hook, event, now.clone())?;
         Ok(match now {
             None | Some(Now::Unreadable(_)) => Found::Unchecked(program),
+            Some(_) if event == HookEvent::Demote && has_stale_links(&hook, &program) => {
+                Found::Unchecked(program)
+            }
             Some(_) => Found::Checked(program),
         })
     });
@@ -88,6 +91,12 @@ pub(super) async fn find(call: &Call, patience: Span) -> Result<Found, String> {
     }
 }
 
+/// This waits for the disk.
+fn has_stale_links(hook: &Hook, program: &HookProgram) -> bool {
+    let kept = hook.kept.as_ref().filter(|_| *program != HookProgram::own(hook));
+    kept.is_some_and(|kept| !kept.stale_links(hook.script()).is_empty())
+}
+
 /// The result of [`compare`].
 #[derive(Debug)]
 pub(super) enum Compared {
@@ -96,15 +105,18 @@ pub(super) enum Compared {
     /// The same, but the hook is a link whose target has this error. So the directory of the target may
     /// have been left out.
     SameButTarget(String),
-    /// It had others, so it may have missed a pid file or a free lock, or removed only the link to a file.
+    /// The same, but for links without a file, which are removed now. One may have looked like a lock. More
+    /// often, the job has removed its pid file.
+    SameButStaleLinks,
+    /// It had others, so it may have missed a pid file, or removed only the link to a file.
     Different,
     /// The disk has failed, with this directory and error, or has not answered in time.
     Unknown(Option<String>),
 }
 
 /// Compares the neighbours of an unchecked copy whose demote has succeeded with this time `left`.
-/// `links` is their count from before its start. A difference is recorded, and the links are
-/// renewed: the copies of other hooks and a later process use them too.
+/// `links` is their count from before its start. A difference is recorded, and missing links are
+/// made: the copies of other hooks and a later process use them too.
 pub(super) async fn compare(call: &Call, links: u32, left: Span) -> Compared {
     let compared = async {
         loop {
@@ -129,6 +141,7 @@ fn compare_now(hook: &Hook, links: u32) -> Option<Compared> {
     let Some(kept) = &hook.kept else { return Some(Compared::Same) };
     let now = kept.look(hook.script())?;
     Some(match kept.had_other_neighbours(hook.script(), links) {
+        Ok(false) if kept.remove_stale_links(hook.script()) => Compared::SameButStaleLinks,
         Ok(false) => match now {
             Now::Unreadable(error) if hook.script().is_symlink() => Compared::SameButTarget(error),
             _ => Compared::Same,
@@ -136,7 +149,8 @@ fn compare_now(hook: &Hook, links: u32) -> Option<Compared> {
         Ok(true) => {
             // First, because the disk may stop answering before the links are made.
             kept.doubt();
-            kept.renew_neighbours(hook.script());
+            kept.show_neighbours(hook.script());
+            kept.remove_stale_links(hook.script());
             Compared::Different
         }
         Err(error) => Compared::Unknown(Some(error.to_string())),
@@ -192,10 +206,8 @@ fn choose(hook: &Hook, event: HookEvent, now: Option<Now>) -> Result<HookProgram
     }
     if let Some(copy) = &kept.copy {
         check(copy)?;
-        match (now, event) {
-            (Some(_), HookEvent::Demote) => kept.renew_neighbours(script),
-            (Some(_), _) => kept.show_neighbours(script),
-            (None, _) => {}
+        if now.is_some() {
+            kept.show_neighbours(script);
         }
         return Ok(HookProgram::with(hook, copy.clone(), true));
     }

@@ -167,13 +167,15 @@ impl Runner {
         });
         let (mut call, mut patience) = (Cow::Borrowed(first), hook_program::patience(first));
         let mut successes = UncheckedSuccesses::default();
+        // A success that counts if the next call cannot start.
+        let mut likely = None;
         loop {
             let found = tokio::select! {
                 biased;
-                why = cut.as_mut() => return HookOutcome::Killed(why),
+                why = cut.as_mut() => return likely.unwrap_or(HookOutcome::Killed(why)),
                 found = hook_program::find(&call, patience) => match found {
                     Ok(found) => found,
-                    Err(why) => return HookOutcome::NotStarted(why),
+                    Err(why) => return likely.unwrap_or(HookOutcome::NotStarted(why)),
                 },
             };
             let links_before = links();
@@ -201,6 +203,7 @@ impl Runner {
             if let Some(why) = was_cut.get() {
                 return HookOutcome::Killed(why.clone());
             }
+            likely = matches!(compared, Compared::SameButStaleLinks).then_some(outcome);
             call = Cow::Owned(first.limited(first.facts.urgent, has().as_millis()));
             patience = hook_program::patience_in_doubt(has());
         }

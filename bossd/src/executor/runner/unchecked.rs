@@ -27,7 +27,7 @@ impl UncheckedSuccesses {
                 tell_unchecked(call, &format!("the target of {link} could not be read ({error})"));
                 return true;
             }
-            Compared::Different => return false,
+            Compared::Different | Compared::SameButStaleLinks => return false,
             Compared::Unknown(error) => error.as_deref(),
         };
         // Both show a difference without the disk.

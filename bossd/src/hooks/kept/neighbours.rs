@@ -30,19 +30,6 @@ impl Links {
         }
     }
 
-    /// The same right before a call. This also removes the links whose files are gone, because a copy cannot
-    /// take a lock with such a name. Until then they stay: a service that restarts writes its pid file anew.
-    pub(super) fn renew(&self, hook: &Path, copy: &Path) {
-        for (from, to) in places(hook, copy) {
-            if let Ok(around) = names(&from) {
-                for link in stale_links(&from, &around, to) {
-                    self.remove_if_stale(&link);
-                }
-            }
-            self.show_directory(&from, to, |_| true);
-        }
-    }
-
     /// Returns whether the link is gone. A file that a copy has written in its place stays for the comparison.
     pub(super) fn remove_if_stale(&self, link: &Path) -> bool {
         let Ok(file) = fs::read_link(link) else { return true };
@@ -79,7 +66,7 @@ impl Links {
     }
 }
 
-/// Returns whether `copy` has other files around it than `hook`: a link is missing or stale, or a file was
+/// Returns whether `copy` has other files around it than `hook`: a link is missing, or a file was
 /// written in place of one. `copies` are all copies of the promote. If the disk fails, the
 /// error names the first directory that cannot be read.
 pub(super) fn differ(hook: &Path, copy: &Path, copies: &[PathBuf]) -> io::Result<bool> {
@@ -90,7 +77,6 @@ pub(super) fn differ(hook: &Path, copy: &Path, copies: &[PathBuf]) -> io::Result
         let is_missing = |name: &OsString| to.join(name).symlink_metadata().is_err();
         match names(&from) {
             Ok(around) if around.iter().any(is_missing) => return Ok(true),
-            Ok(around) if !stale_links(&from, &around, to).is_empty() => return Ok(true),
             Err(error) if error.kind() != io::ErrorKind::NotFound => {
                 let named = io::Error::new(error.kind(), format!("{}: {error}", from.display()));
                 found = found.and(Err(named));
@@ -121,14 +107,17 @@ pub(super) fn places<'c>(hook: &Path, copy: &'c Path) -> impl Iterator<Item = (P
     own.chain(of_target.flatten())
 }
 
-/// Returns the links in `to` that lead to a name that `from` does not have. This reads only `to`, which can
-/// also have links to the disks of other hooks.
-fn stale_links(from: &Path, around: &BTreeSet<OsString>, to: &Path) -> Vec<PathBuf> {
-    let is_stale = |entry: &DirEntry| {
-        let name = entry.file_name();
-        !around.contains(&name) && entry.path().read_link().is_ok_and(|it| it == from.join(name))
-    };
-    entries(to).filter(is_stale).map(|entry| entry.path()).collect()
+/// Returns the links around `copy` whose files are gone. This follows no link, because some lead to the
+/// disks of other hooks.
+pub(super) fn stale_links(hook: &Path, copy: &Path) -> Vec<PathBuf> {
+    let mut stale = Vec::new();
+    for (from, to) in places(hook, copy) {
+        let Ok(around) = names(&from) else { continue };
+        let gone = entries(to).map(|entry| entry.file_name()).filter(|name| !around.contains(name));
+        let is_ours = |name: &OsString| to.join(name).read_link().ok() == Some(from.join(name));
+        stale.extend(gone.filter(is_ours).map(|name| to.join(name)));
+    }
+    stale
 }
 
 fn names(directory: &Path) -> io::Result<BTreeSet<OsString>> {

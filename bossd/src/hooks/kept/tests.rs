@@ -255,7 +255,7 @@ fn a_file_that_is_newer_than_the_promote_has_a_link_for_as_long_as_it_exists() {
 }
 
 #[test]
-fn a_stale_link_is_a_difference_that_its_removal_does_not_hide() {
+fn only_stale_links_are_removed_and_a_copy_that_ran_beside_them_learns_of_it() {
     let bench = Bench::new();
     fs::create_dir(bench.path("lock")).expect("ours");
     let hook = bench.keep(&[bench.hook("10-a", "#!/bin/sh\n")]).remove(0);
@@ -264,10 +264,9 @@ fn a_stale_link_is_a_difference_that_its_removal_does_not_hide() {
     let differs = |links| kept.had_other_neighbours(&hook.path, links).expect("readable");
     std::os::unix::fs::symlink("4711", beside("of-the-copy")).expect("ours");
     let before = kept.links();
-    assert!(!differs(before));
+    assert!(!kept.remove_stale_links(&hook.path) && !differs(before));
     fs::remove_dir(bench.path("lock")).expect("ours");
-    assert!(differs(before));
-    kept.renew_neighbours(&hook.path);
+    assert!(kept.remove_stale_links(&hook.path));
     assert!(differs(before) && !differs(kept.links()));
     assert!(!beside("lock").is_symlink() && beside("of-the-copy").is_symlink());
 }

@@ -280,6 +280,32 @@ fn no_stale_link_keeps_the_copy_of_a_changed_hook_from_its_lock() {
     });
 }
 
+#[test]
+fn a_job_that_has_removed_its_pid_file_needs_no_permission_for_a_second_call() {
+    with_one_thread(async {
+        let (mut queue, busy) = promoted_and_busy(Bench::new()).await;
+        std::fs::remove_file(queue.bench.path("job.pid")).expect("ours");
+        open_to_all(&queue.bench);
+        assert_eq!(demoted_with_late_check(&mut queue, busy).await, ["idle"]);
+    });
+}
+
+#[test]
+fn the_copy_of_a_changed_hook_can_write_through_a_stale_link() {
+    with_one_thread(async {
+        let bench = Bench::new();
+        bench.hook("10-a", "if [ $1 = promote ]; then rm @/stop; else : >${0%/*}/../stop; fi");
+        bench.touch("stop");
+        let mut queue = Queue::new(bench);
+        queue.permit(3);
+        assert!(matches!(queue.next().await, Some(Outcome::Promoted { success: true, .. })));
+        queue.bench.hook("10-a", "true");
+        queue.demote(3, LONG, true);
+        assert!(matches!(queue.next().await, Some(Outcome::Demoted { success: true })));
+        assert!(queue.bench.path("stop").exists());
+    });
+}
+
 /// A part of the warning for a success without a comparison.
 const NOT_COMPARED: &str = "check that its job has ended";
 
