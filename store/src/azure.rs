@@ -36,17 +36,17 @@ impl Azure {
         Some(Self { place, proof })
     }
 
-    pub(crate) fn read(&self) -> Request {
-        self.request("GET", Vec::new(), Vec::new(), Timestamp::now())
+    pub(crate) fn read(&self, now: Timestamp) -> Request {
+        self.request("GET", Vec::new(), Vec::new(), now)
     }
 
-    pub(crate) fn swap(&self, expected: Option<&str>, bytes: &[u8]) -> Request {
+    pub(crate) fn swap(&self, expected: Option<&str>, bytes: &[u8], now: Timestamp) -> Request {
         let condition = match expected {
             Some(tag) => ("if-match", tag.to_owned()),
             None => ("if-none-match", "*".to_owned()),
         };
         let headers = vec![condition, ("x-ms-blob-type", "BlockBlob".to_owned())];
-        self.request("PUT", headers, bytes.to_vec(), Timestamp::now())
+        self.request("PUT", headers, bytes.to_vec(), now)
     }
 
     pub(crate) fn object(response: &Response) -> Result<Option<Object>, Failure> {

@@ -8,6 +8,7 @@ use std::time::Duration;
 use tokio::select;
 use tokio::time::{Instant, timeout};
 
+use crate::clock::StoreClock;
 use crate::connection::Connection;
 use crate::credentials::Credentials;
 use crate::etcd::Etcd;
@@ -31,6 +32,7 @@ const MOST_TIME: Duration = Duration::from_secs(5);
 pub struct Client {
     protocol: Protocol,
     pool: Pool,
+    clock: StoreClock,
     /// What etcd gave for a name and a password, and when.
     token: Mutex<Option<(Instant, String)>>,
 }
@@ -55,13 +57,14 @@ impl Client {
         let tls = place.has_tls().then(|| Tls::new(place.name(), authorities, certificate));
         let pool = Pool::new(&place, tls.transpose()?);
         let protocol = Protocol::new(place, secret)?;
-        Ok(Self { protocol, pool, token: Mutex::new(None) })
+        Ok(Self { protocol, pool, clock: StoreClock::default(), token: Mutex::new(None) })
     }
 
-    /// Shares the IP addresses, and which of them have failed, with a client of the same host.
+    /// Shares the IP addresses, which of them have failed, and the time of the store with a client of the same host.
     #[must_use]
     pub fn with_addresses_of(mut self, other: &Self) -> Self {
         self.pool.share_addresses_of(&other.pool);
+        self.clock = other.clock.clone();
         self
     }
 
@@ -163,8 +166,13 @@ impl Client {
 impl Store for Client {
     async fn read(&self) -> Result<Option<Object>, Failure> {
         self.in_time(async {
-            let request = self.protocol.read(self.token().await?.as_deref());
-            self.fetch(&request, |it| self.protocol.object(it)).await
+            let time = self.clock.now();
+            let request = self.protocol.read(self.token().await?.as_deref(), time.at);
+            let judge = |it: &Response| {
+                self.clock.learn(time, it);
+                self.protocol.object(it)
+            };
+            self.fetch(&request, judge).await
         })
         .await
     }
@@ -174,8 +182,13 @@ impl Store for Client {
             return Err(Failure::Refused(format!("a record has at most {MOST_BYTES} bytes")));
         }
         self.in_time(async {
-            let request = self.protocol.swap(expected, bytes, self.token().await?.as_deref());
-            let judge = |it: &Response| self.protocol.swapped(it, expected.is_none());
+            let time = self.clock.now();
+            let request =
+                self.protocol.swap(expected, bytes, self.token().await?.as_deref(), time.at);
+            let judge = |it: &Response| {
+                self.clock.learn(time, it);
+                self.protocol.swapped(it, expected.is_none())
+            };
             // Stores say 409 and 429 to writers that meet. The next read shows if it is more than that.
             let is_good = |it: &Response| matches!(it.status, 409 | 429) || judge(it).is_ok();
             if expected.is_none() {
@@ -192,9 +205,11 @@ impl Store for Client {
 
     async fn revives(&self) -> Result<bool, Failure> {
         let Protocol::S3(s3) = &self.protocol else { return Ok(false) };
-        let look = async || self.in_time(self.fetch(&s3.read_missing(), S3::tag_if_missing)).await;
+        let now = self.clock.now().at;
+        let look =
+            async || self.in_time(self.fetch(&s3.read_missing(now), S3::tag_if_missing)).await;
         let Some(tag) = look().await? else { return Ok(true) };
-        let request = s3.revive(tag).encode();
+        let request = s3.revive(tag, now).encode();
         let write = self.attempt(&request, self.pool.kept(), |it| S3::revived(it).is_ok());
         // An earlier write that has landed late causes a refusal too.
         Ok(S3::revived(&self.in_time(write).await?)? || look().await?.is_none())

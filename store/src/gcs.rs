@@ -24,14 +24,14 @@ impl Google {
         Self { place, signer: Signer { names: GOOGLE, keys, region: "auto".to_owned() } }
     }
 
-    pub(crate) fn read(&self) -> Request {
-        self.request("GET", None, Vec::new())
+    pub(crate) fn read(&self, now: Timestamp) -> Request {
+        self.request("GET", None, Vec::new(), now)
     }
 
     /// Generation 0 means that there must be no object.
-    pub(crate) fn swap(&self, expected: Option<&str>, bytes: &[u8]) -> Request {
+    pub(crate) fn swap(&self, expected: Option<&str>, bytes: &[u8], now: Timestamp) -> Request {
         let generation = expected.unwrap_or("0").to_owned();
-        self.request("PUT", Some(("x-goog-if-generation-match", generation)), bytes.to_vec())
+        self.request("PUT", Some(("x-goog-if-generation-match", generation)), bytes.to_vec(), now)
     }
 
     pub(crate) fn object(response: &Response) -> Result<Option<Object>, Failure> {
@@ -47,11 +47,12 @@ impl Google {
         method: &'static str,
         condition: Option<(&'static str, String)>,
         body: Vec<u8>,
+        now: Timestamp,
     ) -> Request {
         let mut headers = vec![("host", self.place.authority().to_owned())];
         headers.extend(condition);
         let mut request = Request { method, target: self.place.path().to_owned(), headers, body };
-        self.signer.sign(&mut request, Timestamp::now());
+        self.signer.sign(&mut request, now);
         request
     }
 }

@@ -16,6 +16,7 @@ mod authorities;
 mod azure;
 pub mod check;
 mod client;
+mod clock;
 mod connection;
 mod credentials;
 mod etcd;

@@ -159,11 +159,12 @@ impl Response {
             (404, "") => "the answer is 404 without an error code, as from a proxy that does not \
                           find the store: check the address, and what is between"
                 .to_owned(),
-            (404, _) => {
+            (404, "NoSuchBucket" | "ContainerNotFound") => {
                 format!(
                     "the bucket or container does not exist ({said}): create it, or correct the address"
                 )
             }
+            (404, _) => format!("the store does not find this address ({said}): correct it"),
             (501, _) => format!(
                 "the store has no conditional writes ({said}): use etcd, S3, Azure or a witness on \
                  any machine"

@@ -1,5 +1,7 @@
 //! The protocols of the stores under one name. They only make requests and read responses.
 
+use jiff::Timestamp;
+
 use crate::azure::Azure;
 use crate::credentials::Secret;
 use crate::etcd::Etcd;
@@ -55,11 +57,11 @@ impl Protocol {
         etcd.login()
     }
 
-    pub(crate) fn read(&self, token: Option<&str>) -> Request {
+    pub(crate) fn read(&self, token: Option<&str>, now: Timestamp) -> Request {
         match self {
-            Self::S3(s3) => s3.read(),
-            Self::Azure(azure) => azure.read(),
-            Self::Google(google) => google.read(),
+            Self::S3(s3) => s3.read(now),
+            Self::Azure(azure) => azure.read(now),
+            Self::Google(google) => google.read(now),
             Self::Etcd(etcd) => etcd.read(token),
         }
     }
@@ -69,11 +71,12 @@ impl Protocol {
         expected: Option<&str>,
         bytes: &[u8],
         token: Option<&str>,
+        now: Timestamp,
     ) -> Request {
         match self {
-            Self::S3(s3) => s3.swap(expected, bytes),
-            Self::Azure(azure) => azure.swap(expected, bytes),
-            Self::Google(google) => google.swap(expected, bytes),
+            Self::S3(s3) => s3.swap(expected, bytes, now),
+            Self::Azure(azure) => azure.swap(expected, bytes, now),
+            Self::Google(google) => google.swap(expected, bytes, now),
             Self::Etcd(etcd) => etcd.swap(expected, bytes, token),
         }
     }

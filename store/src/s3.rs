@@ -38,16 +38,16 @@ impl S3 {
         self.signer.is_some()
     }
 
-    pub(crate) fn read(&self) -> Request {
-        self.request("GET", "", None, Vec::new())
+    pub(crate) fn read(&self, now: Timestamp) -> Request {
+        self.request("GET", "", None, Vec::new(), now)
     }
 
-    pub(crate) fn swap(&self, expected: Option<&str>, bytes: &[u8]) -> Request {
+    pub(crate) fn swap(&self, expected: Option<&str>, bytes: &[u8], now: Timestamp) -> Request {
         let condition = match expected {
             Some(tag) => ("if-match", tag.to_owned()),
             None => ("if-none-match", "*".to_owned()),
         };
-        self.request("PUT", "", Some(condition), bytes.to_vec())
+        self.request("PUT", "", Some(condition), bytes.to_vec(), now)
     }
 
     pub(crate) fn object(response: &Response) -> Result<Option<Object>, Failure> {
@@ -63,8 +63,8 @@ impl S3 {
     }
 
     /// Reads the key that a good store never has.
-    pub(crate) fn read_missing(&self) -> Request {
-        self.request("GET", MISSING, None, Vec::new())
+    pub(crate) fn read_missing(&self, now: Timestamp) -> Request {
+        self.request("GET", MISSING, None, Vec::new(), now)
     }
 
     /// If that read has found nothing, returns a tag in the form that this store wants.
@@ -73,8 +73,8 @@ impl S3 {
     }
 
     /// Writes to that key as if it had an object with this tag.
-    pub(crate) fn revive(&self, tag: String) -> Request {
-        self.request("PUT", MISSING, Some(("if-match", tag)), REVIVED.into())
+    pub(crate) fn revive(&self, tag: String, now: Timestamp) -> Request {
+        self.request("PUT", MISSING, Some(("if-match", tag)), REVIVED.into(), now)
     }
 
     /// Returns whether the store has taken that write. Good stores refuse it with 404 or 412.
@@ -89,13 +89,14 @@ impl S3 {
         suffix: &str,
         condition: Option<(&'static str, String)>,
         body: Vec<u8>,
+        now: Timestamp,
     ) -> Request {
         let mut headers = vec![("host", self.place.authority().to_owned())];
         headers.extend(condition);
         let target = [self.place.path(), suffix].concat();
         let mut request = Request { method, target, headers, body };
         if let Some(signer) = &self.signer {
-            signer.sign(&mut request, Timestamp::now());
+            signer.sign(&mut request, now);
         }
         request
     }

@@ -37,7 +37,7 @@ fn a_write_is_signed_with_the_key_of_the_account() {
 
 #[test]
 fn an_access_signature_is_a_part_of_the_target() {
-    let request = azure(Secret::AccessSignature("sv=1&sig=x".to_owned())).read();
+    let request = azure(Secret::AccessSignature("sv=1&sig=x".to_owned())).read(Timestamp::now());
     assert_eq!(request.target, "/ha/web?sv=1&sig=x");
     assert!(request.headers.iter().all(|(name, _)| *name != "authorization"));
 }

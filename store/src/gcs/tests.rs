@@ -18,7 +18,9 @@ fn response(status: u16, body: &str) -> Response {
 #[test]
 fn a_write_depends_on_the_generation_and_not_on_if_match() {
     for (expected, generation) in [(None, "0"), (Some("1712"), "1712")] {
-        let request = String::from_utf8(google().swap(expected, b"new").encode()).unwrap();
+        let request =
+            String::from_utf8(google().swap(expected, b"new", jiff::Timestamp::now()).encode())
+                .unwrap();
         assert!(request.starts_with("PUT /ha/web HTTP/1.1\r\n"), "{request}");
         assert!(request.contains(&format!("\r\nx-goog-if-generation-match: {generation}\r\n")));
         assert!(request.contains(

@@ -38,6 +38,7 @@ fn a_refusal_has_the_code_and_its_remedy() {
         (403, "AuthenticationFailed", "whole container"),
         (403, "AuthorizationFailure", "network rules"),
         (404, "ContainerNotFound", "create it"),
+        (404, "ResourceNotFound", "does not find this address"),
         (401, "", "refuses the credentials"),
         (308, "", "https://"),
     ] {

@@ -20,14 +20,14 @@ fn response(status: u16, tag: &str, body: &str) -> Response {
 
 #[test]
 fn each_write_has_a_condition() {
-    let create = s3(None).swap(None, b"new");
+    let create = s3(None).swap(None, b"new", jiff::Timestamp::now());
     assert_eq!(
         (create.method, create.target.as_str(), &*create.body),
         ("PUT", "/ha/web", &b"new"[..])
     );
     assert_eq!(header(&create, "if-none-match"), Some("*"));
     assert_eq!(header(&create, "if-match"), None);
-    let replace = s3(None).swap(Some("\"a\""), b"new");
+    let replace = s3(None).swap(Some("\"a\""), b"new", jiff::Timestamp::now());
     assert_eq!(header(&replace, "if-match"), Some("\"a\""));
     assert_eq!(header(&replace, "if-none-match"), None);
 }
@@ -40,7 +40,7 @@ fn a_request_is_signed_for_the_region_of_the_host() {
         token: Some("session".to_owned()),
         region: Some("elsewhere".to_owned()),
     };
-    let request = s3(Some(keys)).swap(Some("\"a\""), b"new");
+    let request = s3(Some(keys)).swap(Some("\"a\""), b"new", jiff::Timestamp::now());
     let value = header(&request, "authorization").unwrap();
     assert!(value.contains("/eu-central-1/s3/aws4_request"), "{value}");
     assert!(value.contains(

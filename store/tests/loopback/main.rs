@@ -238,3 +238,26 @@ async fn a_store_passes_only_if_it_clearly_refuses_to_bring_back_a_missing_objec
         assert!(matches!(unfit, Some(Unfit::NoAnswer(_))), "{unclear}: {unfit:?}");
     }
 }
+
+#[tokio::test]
+async fn after_a_refusal_the_requests_have_the_time_of_the_store_until_that_is_refused_too() {
+    let server = Server::start(None);
+    let client = server.client();
+    let beside = server.client().with_addresses_of(&client);
+    let far = "Wed, 21 Oct 2015 07:28:00 GMT";
+    for (status, date, is_used) in [
+        (503, far, false),
+        (403, "noon", false),
+        (403, far, true),
+        (503, far, true),
+        (403, far, false),
+    ] {
+        let text = format!("HTTP/1.1 {status} No\r\nDate: {date}\r\nContent-Length: 0\r\n\r\n");
+        server.state().faults.push_back(Fault::Says(text));
+        // These writes are sent only once, however busy the machine is.
+        client.swap(None, b"text").await.expect_err("it is not repeated");
+        beside.swap(None, b"text").await.expect("it is answered");
+        let head = server.state().requests.pop().expect("a request");
+        assert_eq!(head.contains("x-amz-date: 20151021T07"), is_used, "{status} {date}: {head}");
+    }
+}
