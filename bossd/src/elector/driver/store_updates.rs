@@ -76,7 +76,7 @@ impl Driver {
     /// a signal gets no answer.
     pub(super) fn refuse_store_files(&mut self, why: &str) -> String {
         let alarm = "a reload has refused the new [store] credentials or ca, but a restart would use \
-                     them: correct them, and run `bossctl reload --wait`";
+                     them: check them, and run `bossctl reload --wait`";
         self.background.set_trouble(Part::RefusedStoreFiles, Some(alarm.to_owned()));
         let why = why.strip_suffix(::store::RELOAD).unwrap_or(why).trim_end();
         format!(

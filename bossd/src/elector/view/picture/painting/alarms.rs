@@ -64,6 +64,7 @@ impl Background {
         let troubles = self.troubles.iter().filter(|(part, _)| match part {
             Part::SettingsCopy => is_old(),
             Part::Store => store_status::is_read_by(&snapshot.me, &snapshot.state),
+            Part::RefusedStoreFiles => snapshot.state.members.store().is_some(),
             // A write that was refused is reported as such.
             Part::Disk => snapshot.facts.disk_ok,
             _ => true,
