@@ -85,6 +85,19 @@ impl Authority {
         Ok(self.certify(identity, addresses, &SubjectPublicKeyInfo::from_der(key)?)?.pem())
     }
 
+    /// The same in place of a certificate that is valid from `begin`, in seconds since 1970. The new one
+    /// begins no later, so that it stays valid when a clock that is ahead is set back.
+    pub fn renew_key(
+        &self,
+        identity: &Identity,
+        addresses: &[String],
+        key: &[u8],
+        begin: i64,
+    ) -> Result<String, AuthorityError> {
+        let params = dated_from(begin.min(now() - CLOCK_SKEW), NODE_YEARS);
+        Ok(self.complete(params, identity, addresses, &SubjectPublicKeyInfo::from_der(key)?)?.pem())
+    }
+
     /// Issues a certificate for an existing key.
     pub fn certify(
         &self,
@@ -92,7 +105,17 @@ impl Authority {
         addresses: &[String],
         key: &impl PublicKeyData,
     ) -> Result<rcgen::Certificate, AuthorityError> {
-        let mut params = dated(NODE_YEARS);
+        self.complete(dated(NODE_YEARS), identity, addresses, key)
+    }
+
+    /// Adds the names and the uses of a node to the dates, and signs them.
+    fn complete(
+        &self,
+        mut params: CertificateParams,
+        identity: &Identity,
+        addresses: &[String],
+        key: &impl PublicKeyData,
+    ) -> Result<rcgen::Certificate, AuthorityError> {
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         // Each node is both a client and a server.
         params.extended_key_usages =
@@ -143,13 +166,17 @@ fn further_name(address: &str) -> Result<SanType, AuthorityError> {
 /// 4096 and derives the serial number from the key, so a renewed certificate would have the same
 /// number as the old one.
 pub fn dated(years: u64) -> CertificateParams {
+    dated_from(now() - CLOCK_SKEW, years)
+}
+
+fn dated_from(begin: i64, years: u64) -> CertificateParams {
     let at = |seconds: i64| {
         date_time_ymd(1970, 1, 1) + Duration::from_secs(u64::try_from(seconds).unwrap_or(0))
     };
     let mut params = CertificateParams::default();
     params.distinguished_name = rcgen::DistinguishedName::new();
     params.serial_number = Some(SerialNumber::from_slice(&uuid::Uuid::new_v4().into_bytes()));
-    params.not_before = at(now() - CLOCK_SKEW);
+    params.not_before = at(begin);
     params.not_after = at(now()) + Duration::from_secs(years * YEAR);
     params
 }
@@ -203,7 +230,8 @@ pub fn now() -> i64 {
 pub const NODE_YEARS: u64 = 2;
 /// Certificates are valid from this many seconds in the past, for nodes with slow clocks.
 pub const CLOCK_SKEW: i64 = 10 * 60;
-const YEAR: u64 = 365 * 86_400;
+/// In seconds.
+pub const YEAR: u64 = 365 * 86_400;
 const MAX_HOST: usize = 253;
 /// The certificate of the authority that signs, and its key.
 pub const CA_CERTIFICATE: &str = "ca.crt";

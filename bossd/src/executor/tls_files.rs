@@ -6,6 +6,7 @@ use std::fs;
 use std::io::{self, ErrorKind, Read as _};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, OnceLock};
 
 use election::{Moment, Span};
 use nix::fcntl::OFlag;
@@ -16,7 +17,7 @@ use super::periodic_check::PeriodicCheck;
 use crate::config::{Config, TlsConfig};
 use crate::journal;
 use crate::sys::is_of_the_disk;
-use crate::tls::{CertFacts, TlsError, TlsFile, TlsMaterial, replacing};
+use crate::tls::{CertFacts, TlsError, TlsFile, TlsMaterial, date, replacing};
 
 /// A chain of certificates has some kilobytes. Three files of this size fit into one frame to the
 /// elector.
@@ -134,14 +135,32 @@ pub(super) fn read_file(path: &Path, longest: u64) -> io::Result<Vec<u8>> {
 
 /// Returns why the present files could not be used; `None` if they could. The expiry of the
 /// certificates in use is reported separately.
-fn trouble(config: &Config, in_use: &TlsMaterial) -> Option<String> {
+fn trouble(config: &Config, in_use: &TlsMaterial, begin: &Begin) -> Option<String> {
     let found = match read(&config.tls) {
-        Ok(found) if found == *in_use => return None,
+        Ok(found) if found == *in_use => return too_early(in_use, begin),
         Ok(found) => found,
         Err(problems) => return problems.first().map(|error| format!("{error}. {WOULD_FAIL}")),
     };
     let (error, restart) = check(config, &found, in_use).err()?;
     Some(format!("{error}. {}", restart.unwrap_or_else(|| WOULD_FAIL.to_owned())))
+}
+
+/// When the certificate in use begins, in seconds since 1970. It is parsed only once.
+type Begin = OnceLock<i64>;
+
+/// Returns the problem if the clock was set back to before the certificate in use. The text has no present
+/// time, so that it is logged once.
+fn too_early(in_use: &TlsMaterial, begin: &Begin) -> Option<String> {
+    let now = UnixTime::now();
+    let begin = *begin.get_or_init(|| in_use.facts(now).map_or(0, |facts| facts.not_before));
+    (now.as_secs().cast_signed() < begin).then(|| {
+        format!(
+            "{}: is not valid before {}, so a lost connection may not come back; set the clock of this \
+             server, or run `bossctl ca renew NODE` if it is right. {WOULD_FAIL}",
+            in_use.certificate.path.display(),
+            date(begin)
+        )
+    })
 }
 
 /// Checks whether the `found` files can replace those in use. Otherwise returns the reason, and
@@ -167,11 +186,16 @@ pub(super) struct Trouble(pub(super) Option<String>);
 pub(super) struct TlsWatch {
     check: PeriodicCheck<Option<String>>,
     known: Option<String>,
+    begin: Arc<Begin>,
 }
 
 impl Default for TlsWatch {
     fn default() -> Self {
-        Self { check: PeriodicCheck::new("certificates", EVERY), known: None }
+        Self {
+            check: PeriodicCheck::new("certificates", EVERY),
+            known: None,
+            begin: Arc::default(),
+        }
     }
 }
 
@@ -184,8 +208,8 @@ impl TlsWatch {
         in_use: &TlsMaterial,
     ) -> Option<Trouble> {
         if self.check.is_due(now) {
-            let (config, in_use) = (config.clone(), in_use.clone());
-            self.check.start(now, move || Some(trouble(&config, &in_use)));
+            let (config, in_use, begin) = (config.clone(), in_use.clone(), Arc::clone(&self.begin));
+            self.check.start(now, move || Some(trouble(&config, &in_use, &begin)));
         }
         self.check.seen().and_then(|found| self.tell(found))
     }
@@ -203,6 +227,7 @@ impl TlsWatch {
     /// Other valid files are in use now.
     pub(super) fn renewed(&mut self) -> Option<Trouble> {
         self.check.forget();
+        self.begin = Arc::default();
         self.tell(None)
     }
 

@@ -33,7 +33,8 @@ pub fn sign(
     prove(asked, &present, identity, &in_use.authorities()?)?;
     let signer = open(directory)?;
     let key = authority::requested_key(&asked.request)?;
-    let certificate = signer.certify_key(identity, &further_names(&present, identity)?, &key)?;
+    let (names, begin) = (further_names(&present, identity)?, dates(&present)?.not_before);
+    let certificate = signer.renew_key(identity, &names, &key, begin)?;
     Ok(NewCertificate { certificate, authority: replacing::change(directory, &signer)? })
 }
 

@@ -2,6 +2,7 @@
 //! CERTIFICATES). The executor creates the key and installs the files. A failed attempt is repeated
 //! after a growing pause.
 
+use authority::{NODE_YEARS, YEAR};
 use election::{Moment, Span};
 use tracing::{info, warn};
 
@@ -117,10 +118,11 @@ impl RenewalKeeper {
     }
 }
 
-/// Returns whether less than a third of the certificate's life is left.
+/// Returns whether less than a third of the certificate's life is left. A renewed one keeps its beginning, so
+/// no more than the usual life counts.
 fn is_old(facts: &CertFacts, now_s: i64) -> bool {
     let life = facts.not_after.saturating_sub(facts.not_before);
-    facts.not_after.saturating_sub(now_s) < life / 3
+    facts.not_after.saturating_sub(now_s) < life.min((NODE_YEARS * YEAR).cast_signed()) / 3
 }
 
 /// Returns the time between two checks.
@@ -295,6 +297,9 @@ mod tests {
         assert!(!is_old(&facts(-HOUR, HOUR), now + HOUR / 4));
         assert!(is_old(&facts(-HOUR, HOUR), now + HOUR / 2));
         assert!(is_old(&facts(-2 * HOUR, -HOUR), now), "it has expired");
+        let year = YEAR.cast_signed();
+        let renewed = facts(-8 * year, 2 * year);
+        assert!(!is_old(&renewed, now + year) && is_old(&renewed, now + year * 3 / 2));
     }
 
     #[test]

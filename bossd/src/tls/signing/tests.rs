@@ -31,6 +31,23 @@ fn a_member_gets_a_certificate_for_its_new_key_and_its_own_name() {
 }
 
 #[test]
+fn a_new_certificate_begins_with_the_old_one_or_now_if_that_is_earlier() {
+    let (home, authority) = authority();
+    let alpha = authority.issue("web", "alpha");
+    let begin = |files: &TlsMaterial| files.facts(UnixTime::now()).expect("readable").not_before;
+    for (from, is_kept) in [(-12_000 * HOUR, true), (HOUR, false)] {
+        let beta = authority.issue_between("web", "beta", from, 2 * HOUR);
+        let (key, request) = beta.request_renewal().expect("a request");
+        let new = sign(home.path(), &request, ("web", "beta"), &alpha).expect("signed");
+        let files = beta.renewed(&key, &new, ("web", "beta")).expect("it is valid now");
+        assert_eq!(begin(&files) == begin(&beta), is_kept, "{from}");
+        // It can be older than its authority.
+        let (_, request) = files.request_renewal().expect("a request");
+        sign(home.path(), &request, ("web", "beta"), &alpha).expect("it is renewed again");
+    }
+}
+
+#[test]
 fn a_request_is_signed_only_for_the_member_that_has_made_it() {
     let (home, authority) = authority();
     let alpha = authority.issue("web", "alpha");

@@ -43,6 +43,21 @@ fn a_voter_whose_time_of_day_jumps_can_take_over() {
     site.judge(Some(&after));
 }
 
+#[test]
+fn the_status_warns_while_the_clock_is_before_the_certificate() {
+    let Some(mut site) = with(3, Options { stepped: Some(0), ..Options::default() }) else {
+        return;
+    };
+    site.boss();
+    for (seconds, warns) in [(-86_400 * 800, true), (0, false)] {
+        site.step_clock(seconds);
+        site.until("the warning, or its end", |seen| {
+            let reasons = seen[0].status()?.posture.reasons.join("\n");
+            (reasons.contains("node.crt: is not valid before") == warns).then_some(())
+        });
+    }
+}
+
 /// Checks in the daemon's log that the change of the clock has reached it.
 fn stepped(site: &Site) {
     until("a line of the log from another year", || {

@@ -77,7 +77,7 @@ fn when(days_left: i64) -> Option<String> {
         0 => Some("expires today".to_owned()),
         -1 => Some("has expired: a lost connection cannot be restored".to_owned()),
         _ => Some(format!(
-            "has expired ({} days ago): a lost connection cannot be restored",
+            "has expired ({} days ago), if the clock is right: a lost connection cannot be restored",
             -days_left
         )),
     }
