@@ -18,6 +18,7 @@ mod file;
 mod health;
 mod hooks;
 mod http;
+pub(crate) mod ip_version;
 mod keepalived;
 mod keys;
 mod paths;

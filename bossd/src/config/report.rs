@@ -6,10 +6,12 @@ mod store;
 use std::fmt::{self, Write as _};
 
 use control::report::advice_for_pairs;
-use election::{Criterion, Failback, Health, Kind, Members, NodeId, WhenAllFail, ranking, sizes};
+use election::{
+    Address, Criterion, Failback, Health, Kind, Members, NodeId, WhenAllFail, ranking, sizes,
+};
 
 use super::attach::real_members;
-use super::{Attach, ClusterConfig, Config, HooksConfig, OnFenceFailure, Repeat};
+use super::{Attach, ClusterConfig, Config, HooksConfig, OnFenceFailure, Repeat, ip_version};
 
 /// Returns the report. `processes` is the number of processes on the server, if the configuration
 /// is for this one.
@@ -60,6 +62,18 @@ pub fn present_members(config: &Config, present: &ClusterConfig) -> Option<Strin
     Some(report.0)
 }
 
+/// Returns a warning about the first other member that this one cannot dial. Names are not looked up.
+fn other_ip_version(config: &Config) -> Option<String> {
+    let (node, members) = (&config.node, &config.cluster.state.members);
+    let listen = node.listen.parse().ok().filter(|_| node.attach != Attach::Follows)?;
+    let (name, _) = members.iter().find(|(name, member)| {
+        **name != node.name
+            && (member.kind.votes() || members.has_vote(&node.name))
+            && matches!(member.address, Address::Ip(to) if !ip_version::can_send(listen, to))
+    })?;
+    Some(format!("{name} cannot be reached: {}", ip_version::only_one(listen)))
+}
+
 struct ReportText(String);
 
 impl ReportText {
@@ -84,6 +98,9 @@ impl ReportText {
                 format!("{kind}, {address}, priority {priority}")
             };
             self.line(&format!("member {name}"), &what);
+        }
+        if let Some(warning) = other_ip_version(config) {
+            self.line("warning", &warning);
         }
         let order = ranking(&state.members, &state.policy.prefer, |_, m| m.kind == Kind::Voter);
         let order: Vec<_> = order.into_iter().map(NodeId::as_str).collect();

@@ -119,6 +119,11 @@ impl LookUps {
         }
     }
 
+    /// Lets the next look-up of this name ask the system.
+    pub(super) fn forget(&self, name: &str) {
+        self.lock().hosts.remove(name);
+    }
+
     fn forward(&self, question: Question) -> oneshot::Receiver<LookUpResult> {
         let (receiver, answer) = oneshot::channel();
         let mut state = self.lock();

@@ -15,6 +15,7 @@ use election::{Member, Span};
 use tracing::{info, warn};
 
 use super::look_ups::LookUps;
+use super::peers::own_addresses;
 use crate::clock;
 use crate::config::{Config, NodeConfig, nowhere};
 use crate::ipc::{Sender, ToExecutor};
@@ -24,6 +25,8 @@ use crate::state::settings_copy::SettingsCopy;
 
 /// Short enough for an operator at a terminal who has mistyped the address.
 const PATIENCE: Span = Span::from_secs(10);
+/// The check for duplicates takes up to two seconds by default. It does not end without a carrier.
+const FOR_IPV6: Span = Span::from_secs(5);
 /// The time between two attempts, each of which also sends the executor a sign of life.
 const EVERY: Span = Span::from_millis(500);
 
@@ -69,7 +72,11 @@ pub(super) async fn listen_address(
     look_ups: &LookUps,
     executor: &Sender<ToExecutor>,
 ) -> Result<SocketAddr, io::Error> {
-    let (listen, found) = wait_for_address(&own.addresses, look_ups, executor).await?;
+    let (mut listen, mut found) = wait_for_address(&own.addresses, look_ups, executor).await?;
+    if found.is_ipv4() && wait_for_ipv6(listen, look_ups, executor).await {
+        look_ups.forget(listen);
+        (listen, found) = wait_for_address(&own.addresses, look_ups, executor).await?;
+    }
     let members = &config.cluster.state.members;
     // If the operator wrote the loopback address, or a name that is not the member's address, it is
     // intended.
@@ -77,7 +84,8 @@ pub(super) async fn listen_address(
     if !is_by_name || !found.ip().is_loopback() {
         return Ok(found);
     }
-    let others = members.iter().filter(|(name, _)| **name != config.node.name);
+    let others =
+        members.iter().filter(|(name, it)| **name != config.node.name && !it.address.is_store());
     let others: Vec<_> = others.map(|(_, member)| member.address.to_string()).collect();
     let Some(all) = unspecified_address(&others, look_ups).await else { return Ok(found) };
     info!(
@@ -141,6 +149,26 @@ async fn wait_for_address<'a>(
     }
 }
 
+/// Waits while the system checks an IPv6 address of this name for duplicates. Until then, a look-up has IPv4
+/// first, and the other members would listen on IPv6. Returns whether one is usable.
+async fn wait_for_ipv6(listen: &str, look_ups: &LookUps, executor: &Sender<ToExecutor>) -> bool {
+    let found = look_ups.addresses_within(listen, BRIEFLY).await.unwrap_or_default();
+    let is_own = |ip: &IpAddr| ip.is_ipv6() && own_addresses().iter().any(|own| own.ip == *ip);
+    let Some(ip) = found.iter().map(SocketAddr::ip).find(is_own) else { return false };
+    let give_up = clock::now().plus(FOR_IPV6);
+    if check_ip(ip).is_err() {
+        info!("{listen} also has the address {ip}, which is not ready: waiting up to {FOR_IPV6}");
+    }
+    while check_ip(ip).is_err() {
+        if give_up.over_when_either(clock::now()) {
+            return false;
+        }
+        executor.send(ToExecutor::Status(format!("waits for its address {ip}")));
+        let _ = clock::pause(EVERY).await;
+    }
+    true
+}
+
 /// The time limit for the look-up of each other member before this node listens.
 const BRIEFLY: Span = Span::from_millis(500);
 
@@ -163,10 +191,14 @@ async fn first_of_this_host<'a>(
 async fn check_address(listen: &str, look_ups: &LookUps) -> io::Result<SocketAddr> {
     let addresses = look_ups.addresses(listen).await.map_err(io::Error::other)?;
     let address = *addresses.first().ok_or(io::ErrorKind::AddrNotAvailable)?;
-    match UdpSocket::bind((address.ip(), 0)) {
+    check_ip(address.ip()).map(|()| address)
+}
+
+fn check_ip(ip: IpAddr) -> io::Result<()> {
+    match UdpSocket::bind((ip, 0)) {
         Err(error) if error.kind() == io::ErrorKind::AddrNotAvailable => Err(error),
         // The listening socket reports all other errors.
-        _ => Ok(address),
+        _ => Ok(()),
     }
 }
 

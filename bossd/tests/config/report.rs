@@ -98,3 +98,17 @@ fn differences_are_told_with_both_and_a_member_that_one_side_lacks_as_one() {
         ]
     );
 }
+
+#[test]
+fn a_member_with_the_other_version_of_ip_is_named_with_the_remedy() {
+    let report = |line: &str| {
+        let text = format!(
+            "cluster.name = \"web\"\n{line}\nmember = [{{ name = \"alpha\", address = \"10.0.0.1:7\" }}, \
+             {{ name = \"beta\", address = \"[fd00::2]:7\" }}]\n"
+        );
+        config::report(&valid(&text, None), None).split_whitespace().collect::<Vec<_>>().join(" ")
+    };
+    let (said, remedy) = (report(""), "listen = \"[::]:7\"");
+    assert!(said.contains("beta cannot be reached") && said.contains(remedy), "{said}");
+    assert!(!report(&format!("node.{remedy}")).contains("cannot be reached"));
+}

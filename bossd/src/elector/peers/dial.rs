@@ -14,12 +14,15 @@ use super::shared::PeerLayer;
 use super::state::PeerState;
 use super::way::source;
 use super::{PeerEvent, random, transport};
+use crate::config::ip_version::{can_send, only_one};
 
 /// The address to dial, and the address of this host to dial from. `None` lets the system choose.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct DialAddresses {
     to: SocketAddr,
     from: Option<IpAddr>,
+    /// The name of the peer also has the version of IP that this node lacks.
+    has_other_version: bool,
 }
 
 /// Finds the addresses. This can take as long as a name service needs. `found` is an address of the
@@ -29,18 +32,18 @@ pub(super) async fn find_route(
     peer: &PeerState,
     found: Option<SocketAddr>,
 ) -> Result<DialAddresses, Setback> {
-    let to = match found {
-        Some(found) => found,
+    let (to, has_other_version) = match found {
+        Some(found) => (found, false),
         None => resolve(shared, peer).await?,
     };
-    Ok(DialAddresses { to, from: source(shared, peer, to).await })
+    Ok(DialAddresses { to, from: source(shared, peer, to).await, has_other_version })
 }
 
 /// Connects to the peer and exchanges Hello and Welcome.
 pub(super) async fn dial(
     shared: &PeerLayer,
     peer: &PeerState,
-    DialAddresses { to, from }: DialAddresses,
+    DialAddresses { to, from, has_other_version }: DialAddresses,
 ) -> Result<CandidateConnection, Setback> {
     let name = &peer.name;
     let identity = Identity::new(&shared.settings.cluster, name).expect("names were checked");
@@ -53,7 +56,17 @@ pub(super) async fn dial(
     peer.note_answer(!matches!(dialled, Err(ConnectionError::TimedOut)));
     let connection = match dialled {
         Ok(connection) => connection,
-        Err(end) => return Err(shared.setback(&end, peer, to, from).await),
+        Err(end) => {
+            return Err(match shared.setback(&end, peer, to, from).await {
+                Setback::Failed(why) if has_other_version && end == ConnectionError::TimedOut => {
+                    let remedy = only_one(shared.settings.listen);
+                    Setback::Failed(format!(
+                        "{why}. {name} may listen on IPv4 or IPv6, but {remedy}"
+                    ))
+                }
+                setback => setback,
+            });
+        }
     };
     let id = random().max(1);
     introduce(shared, peer, &connection, id)
@@ -108,28 +121,25 @@ async fn introduce(
     }
 }
 
-/// Returns an address of the peer that this node's socket can reach. A host name is looked up for
-/// each attempt, which uses one of its addresses at random.
-async fn resolve(shared: &PeerLayer, peer: &PeerState) -> Result<SocketAddr, Setback> {
-    let address = &peer.listed().address;
+/// Returns an address of the peer that this node's socket can reach, and whether it has others. A host name
+/// is looked up for each attempt, which uses one of its addresses at random.
+async fn resolve(shared: &PeerLayer, peer: &PeerState) -> Result<(SocketAddr, bool), Setback> {
+    let (name, address, listen) = (&peer.name, &peer.listed().address, shared.settings.listen);
+    let unreachable =
+        || Setback::Failed(format!("{name} cannot be reached at {address}: {}", only_one(listen)));
     if let Ok(literal) = address.parse() {
-        return Ok(literal);
+        return can_send(listen, literal).then_some((literal, false)).ok_or_else(unreachable);
     }
-    let unknown = |why: String| {
-        Setback::Failed(format!("cannot look up {address}, the address of {}: {why}", peer.name))
-    };
-    let found = shared.settings.look_ups.addresses(address).await.map_err(unknown)?;
-    let found: Vec<SocketAddr> = found
-        .into_iter()
-        .filter(|found| shared.listens_on_v6 || found.is_ipv4())
-        .take(MAX_ADDRESSES)
-        .collect();
+    let unknown =
+        |why| Setback::Failed(format!("cannot look up {address}, the address of {name}: {why}"));
+    let all = shared.settings.look_ups.addresses(address).await.map_err(unknown)?;
+    let (mut found, others): (Vec<_>, Vec<_>) =
+        all.into_iter().partition(|to| can_send(listen, *to));
+    found.truncate(MAX_ADDRESSES);
     peer.set_resolved(found.clone());
     let turn = usize::try_from(random()).unwrap_or(0);
-    found
-        .get(turn % found.len().max(1))
-        .copied()
-        .ok_or_else(|| unknown("it has no address of this node's kind (IPv4 or IPv6)".to_owned()))
+    let to = found.get(turn % found.len().max(1)).ok_or_else(unreachable)?;
+    Ok((*to, !others.is_empty()))
 }
 
 /// The number of addresses used per host name.

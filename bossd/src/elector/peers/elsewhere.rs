@@ -11,6 +11,7 @@ use super::Peers;
 use super::setback::Setback;
 use super::shared::PeerLayer;
 use super::state::PeerState;
+use crate::config::ip_version;
 
 #[derive(Debug, Default)]
 pub(super) struct Elsewhere(Mutex<OtherAddresses>);
@@ -98,7 +99,7 @@ impl PeerLayer {
             port == address.port() && here.iter().any(|own| own.ip == address.ip())
         };
         peer.elsewhere.next(|address| {
-            let is_reachable = self.listens_on_v6 || address.is_ipv4();
+            let is_reachable = ip_version::can_send(self.settings.listen, *address);
             is_reachable && !is_connected(*address) && !is_own(*address)
         })
     }

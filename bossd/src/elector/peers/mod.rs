@@ -192,7 +192,6 @@ impl Peers {
             signs: AtomicBool::new(false),
             cluster_ids: RwLock::new(settings.cluster_ids.as_slice().into()),
             settings,
-            listens_on_v6: listen.is_ipv6(),
             session: random(),
             joining: OnceLock::new(),
             endpoint,

@@ -35,7 +35,6 @@ pub(super) struct PeerLayer {
     pub(super) unborn: AtomicBool,
     /// This node can sign certificates.
     pub(super) signs: AtomicBool,
-    pub(super) listens_on_v6: bool,
     /// The id of this process in Hello.
     pub(super) session: u64,
     /// Admits new servers, from a moment after the start on.

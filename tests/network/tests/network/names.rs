@@ -97,3 +97,65 @@ fn a_member_that_lost_its_links_while_no_name_is_known_dials_the_addresses_it_kn
     site.logged(follower, "using its last known addresses");
     site.judge(Some(&boss));
 }
+
+fn line_of_ipv6(member: usize) -> String {
+    format!("fd77::{} {}", member + 1, names()[member])
+}
+
+/// Gives a host the address of that line. It is ready at once.
+fn add_ipv6(site: &Site, host: usize) {
+    let line = format!("address add fd77::{}/64 dev eth0 nodad\n", host + 1);
+    site.lan().host(host).ip(&line).expect("our own host");
+}
+
+#[test]
+fn a_member_with_both_versions_of_ip_waits_for_the_one_that_the_others_use() {
+    let both = |_, member| [line_of_ipv6(member), true_line(member)].join("\n");
+    let Some((mut site, _files)) = by_names(both) else { return };
+    for host in [0, 1] {
+        add_ipv6(&site, host);
+        site.start_node(host).expect("started");
+    }
+    // On an interface that is down, the check for duplicates does not end.
+    let lines = "link add late0 type veth peer name late1\naddress add fd77::3/128 dev late0\n";
+    site.lan().host(2).ip(lines).expect("our own host");
+    site.start_node(2).expect("started");
+    site.logged(2, "which is not ready");
+    add_ipv6(&site, 2);
+    let boss = site.boss();
+    site.agree_on(&boss);
+    site.judge(Some(&boss));
+}
+
+#[test]
+fn members_without_a_common_version_of_ip_log_the_remedy() {
+    let line = |_, member| if member == 0 { line_of_ipv6(member) } else { true_line(member) };
+    let Some((mut site, _files)) = by_names(line) else { return };
+    add_ipv6(&site, 0);
+    site.start_all().expect("started");
+    for (host, version) in ["IPv6", "IPv4"].into_iter().enumerate() {
+        let line = site.logged(host, &format!("listens only on {version}"));
+        assert!(line.contains("listen = \"[::]:26770\""), "{line}");
+    }
+}
+
+#[test]
+fn a_store_does_not_choose_the_version_of_ip_for_a_member_whose_name_is_a_loopback_address() {
+    let line = |host, member| {
+        if host == member { debian_line(host, member) } else { line_of_ipv6(member) }
+    };
+    let Some((mut site, _files)) = by_names(line) else { return };
+    for host in [1, 2] {
+        // It comes first in the list, and need not answer.
+        let store = format!("\"etcd:http://{}:2379/web\"\nkind = \"witness\"", address(0));
+        let file = site.node(host).dir.join("cluster.toml");
+        let text = fs::read_to_string(&file).expect("ours");
+        let text = text.replace("kind = \"voter\"\n", "").replace("\"alpha:26770\"", &store);
+        fs::write(&file, text).expect("ours");
+        add_ipv6(&site, host);
+        site.start_node(host).expect("started");
+    }
+    site.until("their connection", |seen| {
+        seen[1].status()?.member("gamma")?.connected.then_some(())
+    });
+}
