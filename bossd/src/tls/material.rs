@@ -99,8 +99,9 @@ impl TlsMaterial {
         let credential = files.into_iter().find(|file| file.path.starts_with(credentials))?;
         let before = end.map(|end| format!(" before {}", date(end))).unwrap_or_default();
         Some(format!(
-            "{} is a credential of the unit, which systemd loads only at the start: if it was \
-             renewed, restart bossd{before}, when the certificate in use expires",
+            "{} is a credential of the unit, which systemd loads only at the start: after a \
+             renewal, put the new file into it (`systemd-creds encrypt`, if it is encrypted), and \
+             restart bossd{before}, when the certificate in use expires",
             credential.path.display()
         ))
     }

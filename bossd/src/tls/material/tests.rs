@@ -56,7 +56,7 @@ fn a_key_that_is_a_credential_is_renewed_by_a_restart_before_the_end_of_the_cert
     assert_eq!(sound.needs_restart_for(credentials, Some(0)), None);
     sound.key.path = credentials.join("node.key");
     let told = sound.needs_restart_for(credentials, Some(0)).expect("one is a credential");
-    let words = ["node.key is a credential", "restart bossd before 1970-01-01"];
+    let words = ["node.key is a credential", "systemd-creds", "restart bossd before 1970-01-01"];
     assert!(words.iter().all(|part| told.contains(part)), "{told}");
 }
 
