@@ -30,6 +30,8 @@ const REMEMBERED: Span = Span::from_secs(3_600);
 const MORE: u16 = 1;
 /// The extension with the number of those that are gone and not named.
 const ALSO_GONE: u16 = 2;
+/// A single one may have been on its way.
+const SIGNS_OF_A_CLONE: u8 = 2;
 const SHARED: &str = "several servers have this name: give each its own name and certificate";
 
 /// The observers of one member. Only those count for which it is the first choice, so that the sum over
@@ -113,6 +115,8 @@ struct ObserverConnection {
     number: u64,
     incarnation: u128,
     report: Report,
+    /// Its signs of life since the newest connection of this name began.
+    signs: u8,
 }
 
 impl Attached {
@@ -123,8 +127,11 @@ impl Attached {
         let number = present.connections;
         present.gone.remove(name);
         let open = present.observers.entry(name.to_owned()).or_default();
+        for older in open.iter_mut() {
+            older.signs = 0;
+        }
         open.reserve_exact(1);
-        open.push(ObserverConnection { number, incarnation, report: shortened(report) });
+        open.push(ObserverConnection { number, incarnation, report: shortened(report), signs: 0 });
         present.has_changed = true;
         number
     }
@@ -146,6 +153,19 @@ impl Attached {
             }
         }
         present.has_changed = true;
+    }
+
+    /// Handles a sign of life. A clone has the same incarnation, like a host that has rebooted, but the older
+    /// connection stays alive.
+    pub fn heard(&self, name: &str, connection: u64) {
+        let mut present = lock(&self.present);
+        let Some([older @ .., _]) = present.observers.get_mut(name).map(Vec::as_mut_slice) else {
+            return;
+        };
+        if let Some(alive) = older.iter_mut().find(|it| it.number == connection) {
+            alive.signs = alive.signs.saturating_add(1);
+            present.has_changed = true;
+        }
     }
 
     /// Updates what others see, if something has changed. `is_elsewhere` says whether an observer
@@ -189,7 +209,9 @@ impl Present {
         for (name, open) in &self.observers {
             let Some(newest) = open.last().filter(|it| it.report.is_first) else { continue };
             list.attached += 1;
-            let is_shared = open.iter().any(|it| it.incarnation != newest.incarnation);
+            let mut older = open.iter().rev().skip(1);
+            let is_shared = older
+                .any(|it| it.incarnation != newest.incarnation || it.signs >= SIGNS_OF_A_CLONE);
             let trouble = is_shared.then_some(SHARED).or(newest.report.trouble.as_deref());
             let Some(trouble) = trouble else {
                 others.push(name);

@@ -59,6 +59,26 @@ fn two_servers_with_one_name_are_a_problem_and_either_can_stay() {
 }
 
 #[test]
+fn a_clone_differs_from_a_reboot_by_the_signs_of_life_on_the_older_connection() {
+    let attached = Attached::default();
+    let is_shared_after = |signs: &[u64]| {
+        for connection in signs {
+            attached.heard("web-1", *connection);
+        }
+        assert_eq!(count(&attached), 1);
+        attached.told().list.in_trouble == 1
+    };
+    let first = attached.add("web-1", 1, report(true, None));
+    for _ in 0..2 {
+        assert!(!is_shared_after(&[first, first]));
+        let second = attached.add("web-1", 1, report(true, None));
+        assert!(!is_shared_after(&[second, first, second]));
+        assert!(is_shared_after(&[first]));
+        attached.set("web-1", second, None);
+    }
+}
+
+#[test]
 fn the_list_of_thousands_fits_into_a_report_of_health() {
     let attached = Attached::default();
     for number in 0..4_000 {

@@ -112,7 +112,8 @@ impl Background {
             let short = self.short_roles.alarms(now, &state.timing, &status);
             status.alarms.extend(short);
         }
-        if !state.members.has_vote(&snapshot.me) {
+        // A detached observer would never hear that these have ended.
+        if !state.members.has_vote(&snapshot.me) && posture::detached(&status).is_none() {
             let others = self.told_troubles.iter().filter(|(name, _)| name != snapshot.me.as_str());
             status.alarms.extend(others.map(|(_, alarm)| alarm.shown()));
         }
@@ -370,6 +371,10 @@ mod tests {
         let members = Members::new(members.collect::<Vec<_>>()).expect("valid");
         Arc::make_mut(&mut snapshot.state).members = members;
         assert_eq!(alarms(&snapshot), ["delta: its disk is full"]);
+        background.observers = crate::elector::observers::Observers::Follows(Arc::default());
+        let picture = background.paint(Moment::default(), snapshot, Vec::new());
+        let alarms = &picture.status().alarms;
+        assert!(!alarms.iter().any(|alarm| alarm.text.contains("delta")), "{alarms:?}");
     }
 
     #[test]
