@@ -243,16 +243,13 @@ impl Kept {
         }
     }
 
-    /// Returns the links around the copy whose files are gone. It cannot take a lock with such a name.
-    pub(crate) fn stale_links(&self, path: &Path) -> Vec<PathBuf> {
-        self.copy.as_ref().map(|copy| neighbours::stale_links(path, copy)).unwrap_or_default()
-    }
-
-    /// Removes them, and returns whether any has gone. Call this only after the copy has run with them: it
-    /// may write through one, and a service that restarts writes its pid file anew.
+    /// Removes the links of [`new_files`] whose files are gone, because the copy cannot take a lock with such a
+    /// name. Returns whether there were any.
     pub(crate) fn remove_stale_links(&self, path: &Path) -> bool {
-        let stale = self.stale_links(path).into_iter();
-        stale.filter(|link| self.memory.links.remove_if_stale(link)).count() > 0
+        let links = &self.memory.links;
+        self.copy
+            .as_ref()
+            .is_some_and(|copy| links.remove_stale(neighbours::stale_links(path, copy)))
     }
 
     /// Returns how many links were added or removed around the copies. This waits for no disk.

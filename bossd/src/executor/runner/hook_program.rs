@@ -57,7 +57,7 @@ impl HookProgram {
 #[derive(Debug)]
 pub(super) enum Found {
     Checked(HookProgram),
-    /// The copy, because the check had no result in time, the disk has failed, or a link is stale.
+    /// The copy, because the check had no result in time, or the disk has failed.
     Unchecked(HookProgram),
 }
 
@@ -71,9 +71,6 @@ pub(super) async fn find(call: &Call, patience: Span) -> Result<Found, String> {
         let program = choose(&hook, event, now.clone())?;
         Ok(match now {
             None | Some(Now::Unreadable(_)) => Found::Unchecked(program),
-            Some(_) if event == HookEvent::Demote && has_stale_links(&hook, &program) => {
-                Found::Unchecked(program)
-            }
             Some(_) => Found::Checked(program),
         })
     });
@@ -89,12 +86,6 @@ pub(super) async fn find(call: &Call, patience: Span) -> Result<Found, String> {
         },
         _ => look.await,
     }
-}
-
-/// This waits for the disk.
-fn has_stale_links(hook: &Hook, program: &HookProgram) -> bool {
-    let kept = hook.kept.as_ref().filter(|_| *program != HookProgram::own(hook));
-    kept.is_some_and(|kept| !kept.stale_links(hook.script()).is_empty())
 }
 
 /// The result of [`compare`].
@@ -208,6 +199,7 @@ fn choose(hook: &Hook, event: HookEvent, now: Option<Now>) -> Result<HookProgram
         check(copy)?;
         if now.is_some() {
             kept.show_neighbours(script);
+            kept.remove_stale_links(script);
         }
         return Ok(HookProgram::with(hook, copy.clone(), true));
     }

@@ -183,6 +183,9 @@ impl Runner {
             let (outcome, more) =
                 self.run_to_end(&call, program, may_begin, cut.as_mut(), last_lines).await;
             left.extend(more);
+            if matches!(outcome, HookOutcome::NotStarted(_)) {
+                return likely.unwrap_or(outcome);
+            }
             let is_unchecked =
                 matches!(found, Found::Unchecked(_)) && call.event == HookEvent::Demote;
             if !is_unchecked || !outcome.is_done() {

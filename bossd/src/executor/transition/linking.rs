@@ -2,7 +2,7 @@
 //! demote, each new link would call a copy again. This has a thread of its own, so that a run directory that
 //! hangs does not fail the check of the hooks.
 
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use election::{Moment, Span};
 
@@ -15,15 +15,14 @@ use crate::hooks::kept::new_files::NewFiles;
 const EVERY: Span = Span::from_secs(1);
 
 pub(super) struct Linking {
-    /// Only the thread locks this.
-    files: Arc<Mutex<NewFiles>>,
+    files: Arc<NewFiles>,
     check: PeriodicCheck<()>,
 }
 
 impl Linking {
     /// Returns `None` if no hook has a copy. The promote makes the first links itself.
     pub(super) fn after_promote(now: Moment, hooks: &[Hook]) -> Option<Self> {
-        let files = Arc::new(Mutex::new(NewFiles::around(hooks)?));
+        let files = Arc::new(NewFiles::around(hooks)?);
         let mut check = PeriodicCheck::new("links", EVERY);
         check.put_off(now.plus(EVERY));
         Some(Self { files, check })
@@ -38,7 +37,10 @@ impl Transitions {
         check.seen();
         if check.is_due(now) && self.acting(now).is_some() {
             let files = Arc::clone(files);
-            check.start(now, move || files.lock().ok().map(|mut files| files.link()));
+            check.start(now, move || {
+                files.link();
+                Some(())
+            });
         }
     }
 }

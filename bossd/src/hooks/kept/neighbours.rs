@@ -11,15 +11,38 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// Counts the links that are added or removed around the copies of one promote.
+/// The links around the copies of one promote.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Links(Arc<AtomicU32>);
+pub(super) struct Links {
+    /// How many were added or removed.
+    changes: Arc<AtomicU32>,
+    temporary: Arc<Mutex<BTreeSet<PathBuf>>>,
+}
 
 impl Links {
+    /// Returns the links that go with their files. The others stay, because a hook may write through them.
+    /// Do not wait for a disk with this lock.
+    pub(super) fn temporary(&self) -> MutexGuard<'_, BTreeSet<PathBuf>> {
+        self.temporary.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Removes those of these links that are temporary and have no file. Returns whether any has gone.
+    pub(super) fn remove_stale(&self, links: impl IntoIterator<Item = PathBuf>) -> bool {
+        let mut has_removed = false;
+        for link in links {
+            let is_temporary = self.temporary().contains(&link);
+            if is_temporary && self.remove_if_stale(&link) {
+                self.temporary().remove(&link);
+                has_removed = true;
+            }
+        }
+        has_removed
+    }
+
     /// Returns the count. A link that is being made may be missing in it, except for a thread that
     /// is [`alone`].
     pub(super) fn count(&self) -> u32 {
-        self.0.load(Ordering::Acquire)
+        self.changes.load(Ordering::Acquire)
     }
 
     /// Links the neighbours of `hook`, of its link's target, and of its directory to the same places
@@ -31,7 +54,7 @@ impl Links {
     }
 
     /// Returns whether the link is gone. A file that a copy has written in its place stays for the comparison.
-    pub(super) fn remove_if_stale(&self, link: &Path) -> bool {
+    fn remove_if_stale(&self, link: &Path) -> bool {
         let Ok(file) = fs::read_link(link) else { return true };
         if !file.symlink_metadata().is_err_and(|error| error.kind() == io::ErrorKind::NotFound) {
             return false;
@@ -39,7 +62,7 @@ impl Links {
         let _alone = alone();
         // The disk of the file may have taken long.
         let is_removed = link.is_symlink() && fs::remove_file(link).is_ok();
-        self.0.fetch_add(is_removed.into(), Ordering::Release);
+        self.changes.fetch_add(is_removed.into(), Ordering::Release);
         is_removed
     }
 
@@ -58,7 +81,7 @@ impl Links {
             }
             let _alone = alone();
             if symlink(entry.path(), &link).is_ok() {
-                self.0.fetch_add(1, Ordering::Release);
+                self.changes.fetch_add(1, Ordering::Release);
                 made.push(link);
             }
         }

@@ -18,8 +18,6 @@ pub(crate) struct NewFiles {
     /// Each hook with its copy.
     hooks: Vec<(PathBuf, PathBuf)>,
     links: Links,
-    /// Only these links are removed before a demote.
-    made: BTreeSet<PathBuf>,
 }
 
 impl NewFiles {
@@ -29,17 +27,20 @@ impl NewFiles {
         let paths =
             |hook: &Hook| Some((hook.script().to_owned(), hook.kept.as_ref()?.copy.clone()?));
         let hooks: Vec<_> = hooks.iter().filter_map(paths).collect();
-        (!hooks.is_empty()).then(|| Self { hooks, links, made: BTreeSet::new() })
+        (!hooks.is_empty()).then_some(Self { hooks, links })
     }
 
     /// Links each new file, and removes the link when the file is gone. This waits for the disk.
-    pub(crate) fn link(&mut self) {
-        self.made.retain(|link| !self.links.remove_if_stale(link));
+    pub(crate) fn link(&self) {
+        let known = self.links.temporary().clone();
+        self.links.remove_stale(known);
         let mut seen = BTreeSet::new();
         for (from, to) in self.hooks.iter().flat_map(|(hook, copy)| neighbours::places(hook, copy))
         {
-            if self.made.len() < MOST && seen.insert((from.clone(), to)) {
-                self.made.extend(self.links.show_directory(&from, to, is_no_lock));
+            let has_room = self.links.temporary().len() < MOST;
+            if has_room && seen.insert((from.clone(), to)) {
+                let made = self.links.show_directory(&from, to, is_no_lock);
+                self.links.temporary().extend(made);
             }
         }
     }

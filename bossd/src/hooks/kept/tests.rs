@@ -232,7 +232,7 @@ fn a_file_that_is_newer_than_the_promote_has_a_link_for_as_long_as_it_exists() {
     let hooks = bench.keep(&[bench.hook("10-a", "#!/bin/sh\n"), bench.hook("20-b", "#!/bin/sh\n")]);
     let kept = hooks[1].kept.as_ref().expect("kept");
     let beside = |name| kept.copy.as_ref().expect("a copy").with_file_name(name);
-    let (mut files, before) = (new_files::NewFiles::around(&hooks).expect("copies"), kept.links());
+    let (files, before) = (new_files::NewFiles::around(&hooks).expect("copies"), kept.links());
     fs::create_dir(bench.path("held")).expect("ours");
     for name in ["lock", "written"] {
         fs::write(bench.path(name), name).expect("ours");
@@ -255,18 +255,19 @@ fn a_file_that_is_newer_than_the_promote_has_a_link_for_as_long_as_it_exists() {
 }
 
 #[test]
-fn only_stale_links_are_removed_and_a_copy_that_ran_beside_them_learns_of_it() {
+fn only_stale_links_of_new_files_are_removed_and_a_running_copy_learns_of_it() {
     let bench = Bench::new();
-    fs::create_dir(bench.path("lock")).expect("ours");
+    fs::write(bench.path("old"), "").expect("ours");
     let hook = bench.keep(&[bench.hook("10-a", "#!/bin/sh\n")]).remove(0);
     let kept = hook.kept.as_ref().expect("kept");
     let beside = |name| kept.copy.as_ref().expect("a copy").with_file_name(name);
     let differs = |links| kept.had_other_neighbours(&hook.path, links).expect("readable");
-    std::os::unix::fs::symlink("4711", beside("of-the-copy")).expect("ours");
+    fs::rename(bench.path("old"), bench.path("lock")).expect("ours");
+    new_files::NewFiles::around(std::slice::from_ref(&hook)).expect("a copy").link();
     let before = kept.links();
     assert!(!kept.remove_stale_links(&hook.path) && !differs(before));
-    fs::remove_dir(bench.path("lock")).expect("ours");
+    fs::remove_file(bench.path("lock")).expect("ours");
     assert!(kept.remove_stale_links(&hook.path));
     assert!(differs(before) && !differs(kept.links()));
-    assert!(!beside("lock").is_symlink() && beside("of-the-copy").is_symlink());
+    assert!(!beside("lock").is_symlink() && beside("old").is_symlink());
 }
