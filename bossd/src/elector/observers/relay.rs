@@ -355,7 +355,10 @@ async fn tell(
                 arrived.extend(bytes.iter().take(length));
                 while let Some(frame) = wire::next(&mut arrived, MOST_FROM_OBSERVER)? {
                     match frame.kind {
-                        kind::ALIVE => { silence.heard(clock::now()); office.attached.heard(name, connection); }
+                        kind::ALIVE => {
+                            silence.heard(clock::now());
+                            office.attached.heard(name, connection);
+                        }
                         kind::REPORT => office.attached.set(name, connection, Some(wire::body(&frame)?)),
                         // Later versions may send other kinds.
                         _ => {}
