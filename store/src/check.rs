@@ -138,6 +138,13 @@ pub async fn check<S: Store + 'static>(store: Rc<S>) -> Result<Figures, Unfit> {
     revives.map(|_| check.figures())
 }
 
+/// Makes a text longer than a packet, but not than the smallest record. Some stores and some
+/// networks take only short ones.
+pub fn padded(text: &[u8]) -> Vec<u8> {
+    const LINE: &[u8; 40] = b"This line only makes the object longer.\n";
+    [&LINE.repeat(38), text].concat()
+}
+
 /// Repeats a request until it has a clear answer.
 async fn until_clear<T>(ask: impl AsyncFn() -> Result<T, Failure>) -> Result<T, Unfit> {
     for _ in 1..TRIES {
@@ -193,7 +200,13 @@ impl RaceWatch {
 impl<S: Store + 'static> Check<S> {
     /// Returns the tag of the object, which is created if it is missing.
     async fn begin(&mut self) -> Result<String, Unfit> {
-        match self.store.read().await.map_err(|why| Unfit::Unreachable(why.to_string()))? {
+        let started = Instant::now();
+        let mut found = self.store.read().await;
+        // This gets past one error, or a refusal for the clock. Nobody should wait twice for a silent store.
+        if found.is_err() && started.elapsed() < PAUSE {
+            found = self.store.read().await;
+        }
+        match found.map_err(|why| Unfit::Unreachable(why.to_string()))? {
             Some(object) => Ok(object.tag),
             None => self.write(None).await.map(|object| object.tag),
         }
@@ -217,7 +230,7 @@ impl<S: Store + 'static> Check<S> {
 
     /// Writes a new text. The condition is met.
     async fn write(&mut self, expected: Option<&str>) -> Result<Object, Unfit> {
-        let bytes = self.texts.fresh();
+        let bytes = padded(&self.texts.fresh());
         let mut last = String::new();
         for tried in 0..TRIES {
             let started = Instant::now();

@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use tokio::select;
@@ -37,7 +38,7 @@ pub struct Client {
     token: Mutex<Option<(Instant, String)>>,
 }
 
-/// The results of a request that was sent once or twice.
+/// The results of a request that was sent once or more.
 struct Outcome<T> {
     result: Result<T, Failure>,
     /// `None` if the request was sent once.
@@ -68,12 +69,19 @@ impl Client {
         self
     }
 
+    /// Starts with the time of the store as another client knows it. Later refusals do not affect that one.
+    #[must_use]
+    pub fn with_time_of(mut self, other: &Self) -> Self {
+        self.clock = other.clock.copy();
+        self
+    }
+
     /// Sets the IP addresses of the host in the place. An empty list changes nothing.
     pub fn set_addresses(&self, addresses: Vec<SocketAddr>) {
         self.pool.set_addresses(addresses);
     }
 
-    /// Sends a request, and once more if the first answer is late or its connection lost.
+    /// Sends a request, and again if the first answer is late or its connection lost.
     /// `is_good` tells that a response shows no fault of its host, `is_enough` that a result needs no other.
     async fn ask<T>(
         &self,
@@ -85,26 +93,41 @@ impl Client {
         let judge =
             |response: Result<Response, Failure>| -> Result<T, Failure> { judge(&response?) };
         let request = request.encode();
-        let mut first = pin!(self.attempt(&request, self.pool.kept(), &is_good));
-        let early = timeout(PATIENCE, &mut first).await;
-        let lost = match early {
-            Ok(Err(failure @ Failure::Unknown(_))) => Some(failure),
+        let kept = self.pool.kept();
+        let may_be_dead = AtomicBool::new(kept.is_some());
+        let mut first = pin!(self.attempt(&request, kept, &is_good));
+        let anew = || self.attempt(&request, None, &is_good);
+        match timeout(PATIENCE, &mut first).await {
+            Ok(Err(lost @ Failure::Unknown(_))) => {
+                return Outcome { result: judge(anew().await), other: Some(Err(lost)) };
+            }
             Ok(response) => return Outcome { result: judge(response), other: None },
-            Err(_) => None,
-        };
-        let mut second = pin!(self.attempt(&request, None, &is_good));
-        if let Some(failure) = lost {
-            return Outcome { result: judge(second.await), other: Some(Err(failure)) };
+            Err(_) => {}
         }
-        let (result, other) = select! {
-            response = &mut first => (judge(response), second),
-            response = &mut second => (judge(response), first),
+        let mut second = pin!(async {
+            let response = anew().await;
+            // A firewall may have forgotten the kept connection, and then waiting for it is in vain.
+            if may_be_dead.load(Ordering::Relaxed)
+                && is_passing_fault(&response)
+                && let Ok(third @ Ok(_)) = timeout(FOR_THE_OTHER, anew()).await.map(judge)
+                && is_enough(&third)
+            {
+                return third;
+            }
+            // No other result of a third write counts, because the second one may have landed.
+            judge(response)
+        });
+        let (result, is_first) = select! {
+            response = &mut first => (judge(response), true),
+            result = &mut second => (result, false),
         };
+        may_be_dead.store(false, Ordering::Relaxed);
         let pending = || Err(Failure::Unknown("the store has not answered in time".to_owned()));
         if is_enough(&result) {
             return Outcome { result, other: Some(pending()) };
         }
-        let other = timeout(FOR_THE_OTHER, other).await.map_or_else(|_| pending(), judge);
+        let other = async { if is_first { second.await } else { judge(first.await) } };
+        let other = timeout(FOR_THE_OTHER, other).await.unwrap_or_else(|_| pending());
         Outcome { result, other: Some(other) }
     }
 
@@ -151,8 +174,9 @@ impl Client {
     ) -> Result<T, Failure> {
         let result = timeout(MOST_TIME, work).await.unwrap_or_else(|_| {
             Err(Failure::Unknown(format!(
-                "the store has not answered for {} s",
-                MOST_TIME.as_secs()
+                "the store has not answered for {} s{}",
+                MOST_TIME.as_secs(),
+                self.pool.hint_for_silence()
             )))
         });
         if result.is_err() {
@@ -246,4 +270,9 @@ impl Outcome<Swap> {
 
 fn is_known<T>(result: &Result<T, Failure>) -> bool {
     !matches!(result, Err(Failure::Unknown(_)))
+}
+
+/// Returns whether a new connection may have more luck. Writers that meet get 409 or 429, which is no such fault.
+fn is_passing_fault(response: &Result<Response, Failure>) -> bool {
+    response.as_ref().map_or(!is_known(response), |it| matches!(it.status, 500 | 502..=504))
 }

@@ -25,6 +25,11 @@ pub(crate) struct SigningTime {
 }
 
 impl StoreClock {
+    /// Returns a clock with the same time, which shares nothing with this one.
+    pub(crate) fn copy(&self) -> Self {
+        Self(Arc::new(Mutex::new(*lock(&self.0))))
+    }
+
     pub(crate) fn now(&self) -> SigningTime {
         let own = Timestamp::now();
         let of_store = lock(&self.0).and_then(|ahead| own.checked_add(ahead).ok());

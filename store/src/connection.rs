@@ -8,11 +8,10 @@ use std::task::{Context, Waker};
 
 use httparse::Status;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf};
-use tokio::net::TcpStream;
 
-use crate::MOST_BYTES;
 use crate::message::Response;
 use crate::tls::Tls;
+use crate::{MOST_BYTES, tcp};
 
 /// The longest head of a response, and the longest line before a chunk.
 const MOST_HEAD: usize = 8 * 1024;
@@ -38,8 +37,7 @@ enum Length {
 
 impl Connection {
     pub(crate) async fn open(address: SocketAddr, tls: Option<&Tls>) -> io::Result<Self> {
-        let stream = TcpStream::connect(address).await?;
-        stream.set_nodelay(true)?;
+        let stream = tcp::connect_soon(address).await?;
         let stream: Box<dyn Stream> = match tls {
             None => Box::new(stream),
             Some(tls) => Box::new(tls.connector.connect(tls.name.clone(), stream).await?),

@@ -3,7 +3,8 @@
 //! nor the election. The client speaks to Amazon S3 and stores like it, Azure, Google and etcd.
 //! `check` finds out whether a store keeps its word.
 //!
-//! A request is sent once, and a second time if the answer is late or its connection lost. A write
+//! A request is sent once, and a second time if the answer is late or its connection lost. It is sent
+//! a third time if a kept connection stays silent and the second one fails. A write
 //! that creates the object is never sent again. No request is repeated later, and no redirect is
 //! followed: the caller needs to know when the first request left.
 //! The credentials are those that it gives.
@@ -28,6 +29,7 @@ mod pool;
 mod protocol;
 mod s3;
 mod sigv4;
+pub mod tcp;
 mod tls;
 
 use std::future::Future;

@@ -184,7 +184,10 @@ fn host_and_port(text: &str, default: u16) -> Result<(String, u16), String> {
     let wrong = || "the name of the host or its port is not valid".to_owned();
     let (name, port) = if let Some(rest) = text.strip_prefix('[') {
         let (name, port) = rest.split_once(']').ok_or_else(wrong)?;
-        name.parse::<Ipv6Addr>().map_err(|_| wrong())?;
+        if name.parse::<Ipv6Addr>().map_err(|_| wrong())?.is_unicast_link_local() {
+            return Err("a link-local address does not say which interface leads to the store: use another \
+                        of its addresses".to_owned());
+        }
         (name, port)
     } else {
         let (name, port) = text.split_at(text.find(':').unwrap_or(text.len()));

@@ -152,6 +152,14 @@ impl Pool {
         Failure::Unknown(format!("no answer from the store: {error}{hint}"))
     }
 
+    /// Returns what to add to the failure of a request that has run out of time.
+    pub(crate) fn hint_for_silence(&self) -> String {
+        if self.has_answered.load(Ordering::Relaxed) {
+            return String::new();
+        }
+        format!("; does a firewall drop TCP to {}? No HTTP proxy is used", self.host)
+    }
+
     fn refusal(&self, error: &io::Error) -> Option<String> {
         self.tls.as_ref()?.refusal(&self.host, error)
     }

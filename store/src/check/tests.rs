@@ -41,6 +41,10 @@ enum Fault {
     RacesAndFails,
     /// The first write has no answer, and lands just before the second.
     CreatesLate,
+    /// Refuses the first read, as for the time in its signature.
+    RefusesOnce,
+    /// Like a table with a short column.
+    TakesLittle,
 }
 
 struct Memory {
@@ -53,7 +57,9 @@ impl Store for Memory {
     async fn read(&self) -> Result<Option<Object>, Failure> {
         yield_now().await;
         let has_failed = self.fault == Fault::RacesAndFails && self.writes.get() > 11;
-        if self.fault == Fault::Refuses || has_failed {
+        let is_first = self.fault == Fault::RefusesOnce && self.writes.get() == 0;
+        self.writes.set(self.writes.get() + u32::from(is_first));
+        if self.fault == Fault::Refuses || has_failed || is_first {
             return Err(Failure::Refused("403".to_owned()));
         }
         let mut object = self.object.borrow().clone();
@@ -76,6 +82,9 @@ impl Store for Memory {
                 return Err(Failure::Unknown("no answer for 5 s".to_owned()));
             }
             self.object.replace(Some(Object { tag: "1".to_owned(), bytes: bytes.to_vec() }));
+        }
+        if self.fault == Fault::TakesLittle && bytes.len() > 1_500 {
+            return Err(Failure::Refused("too long".to_owned()));
         }
         if self.fault == Fault::Chokes && self.writes.get() > 12 {
             return Err(Failure::Unknown("no answer for 5 s".to_owned()));
@@ -237,4 +246,14 @@ fn a_writer_without_an_answer_may_have_won() {
 #[tokio::test]
 async fn a_write_that_lands_late_is_not_blamed_on_another_writer() {
     assert_eq!(check_with(Fault::CreatesLate).await, None);
+}
+
+#[tokio::test]
+async fn one_failure_of_the_first_read_does_not_end_the_check() {
+    assert_eq!(check_with(Fault::RefusesOnce).await, None);
+}
+
+#[tokio::test]
+async fn a_store_without_room_for_a_record_does_not_pass() {
+    assert_eq!(check_with(Fault::TakesLittle).await, Some(Unfit::NoAnswer("too long".to_owned())));
 }

@@ -65,6 +65,7 @@ fn what_cannot_be_an_address_is_refused_with_the_reason() {
         ("s3:https:///bucket/key", "name of the host"),
         ("s3:https://host:0/bucket/key", "name of the host"),
         ("s3:https://host:99999/bucket/key", "name of the host"),
+        ("s3:https://[fe80::1]/bucket/key", "link-local"),
         ("s3:https://[::1/bucket/key", "name of the host"),
         ("s3:http://store.example/bucket/key", "only with a loopback or private IP address"),
         ("s3:http://8.8.8.8/bucket/key", "only with a loopback or private IP address"),

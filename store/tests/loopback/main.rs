@@ -44,6 +44,44 @@ async fn a_second_connection_is_used_if_the_first_is_silent() {
     assert!(server.state().connections >= 2);
 }
 
+#[tokio::test]
+async fn a_forgotten_connection_and_one_error_do_not_fail_a_write() {
+    let server = Server::start(None);
+    let client = server.client();
+    let tag = done(client.swap(None, b"old").await);
+    server.state().faults.extend([Fault::Drops, unavailable()]);
+    done(client.swap(Some(&tag), b"new").await);
+    assert_eq!(server.state().requests.len(), 4);
+}
+
+/// Each of the earlier copies may have caused the change.
+#[tokio::test]
+async fn a_third_copy_that_finds_a_change_leaves_the_result_unknown() {
+    let server = Server::start(None);
+    let client = server.client();
+    let tag = done(client.swap(None, b"old").await);
+    server.state().faults.extend([Fault::Silent, unavailable()]);
+    let result = client.swap(Some(&tag), b"new").await;
+    assert!(matches!(&result, Err(Failure::Unknown(why)) if why.contains("503")), "{result:?}");
+    assert_eq!(server.state().requests.len(), 4);
+}
+
+#[tokio::test]
+async fn a_third_copy_that_is_refused_or_silent_does_not_hide_the_failure() {
+    for third in [Fault::Says(answer(403, "", "")), Fault::Drops] {
+        let server = Server::start(None);
+        let client = server.client();
+        done(client.swap(None, b"text").await);
+        server.state().faults.extend([Fault::Drops, unavailable(), third]);
+        let result = client.read().await;
+        assert!(matches!(&result, Err(Failure::Unknown(why)) if why.contains("503")), "{result:?}");
+    }
+}
+
+fn unavailable() -> Fault {
+    Fault::Says(answer(503, "", ""))
+}
+
 /// The first write has landed, so that the second one finds another tag.
 #[tokio::test]
 async fn a_write_whose_answer_is_lost_is_not_reported_as_refused() {
@@ -256,8 +294,14 @@ async fn after_a_refusal_the_requests_have_the_time_of_the_store_until_that_is_r
         server.state().faults.push_back(Fault::Says(text));
         // These writes are sent only once, however busy the machine is.
         client.swap(None, b"text").await.expect_err("it is not repeated");
-        beside.swap(None, b"text").await.expect("it is answered");
-        let head = server.state().requests.pop().expect("a request");
-        assert_eq!(head.contains("x-amz-date: 20151021T07"), is_used, "{status} {date}: {head}");
+        for other in [&beside, &server.client().with_time_of(&client)] {
+            other.swap(None, b"text").await.expect("it is answered");
+            let head = server.state().requests.pop().expect("a request");
+            assert_eq!(
+                head.contains("x-amz-date: 20151021T07"),
+                is_used,
+                "{status} {date}: {head}"
+            );
+        }
     }
 }

@@ -35,6 +35,8 @@ pub(crate) struct State {
 pub(crate) enum Fault {
     /// Carries the request out and does not answer.
     Silent,
+    /// Neither carries it out nor answers, like a firewall that has forgotten the connection.
+    Drops,
     /// Answers this instead of carrying the request out.
     Says(String),
     /// The same, and closes the connection without saying so.
@@ -117,6 +119,7 @@ impl State {
                 self.carry_out(&head, body);
                 (String::new(), false)
             }
+            Some(Fault::Drops) => (String::new(), false),
             Some(Fault::Says(text)) => (text, false),
             Some(Fault::SaysLast(text)) => (text, true),
         };

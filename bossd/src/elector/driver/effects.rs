@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use election::{Effect, Envelope, Message, NodeId, Ready};
+use election::{Effect, Envelope, Message, NodeId, Note, Ready, Reason};
 use tracing::{error, info};
 
 use super::Driver;
@@ -66,6 +66,9 @@ impl Driver {
                     self.background.is_off(node);
                 }
                 journal::tell(self.background.me(), &note);
+                if matches!(note, Note::SteppedDown { reason: Reason::LeaseOver, .. }) {
+                    self.store.explain_lost_lease(self.node.state().timing.lease);
+                }
             }
             Effect::Left => {
                 info!(

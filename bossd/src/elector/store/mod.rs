@@ -7,6 +7,7 @@ mod remote;
 mod report;
 mod rival;
 mod seat;
+mod setbacks;
 mod signature;
 mod thread;
 mod trial;
@@ -275,6 +276,13 @@ impl StoreMember {
     pub(in crate::elector) fn ask(&mut self, state: &Arc<ClusterState>) {
         if let Some(request) = self.seat.as_mut().and_then(Seat::request) {
             self.order(StoreWork::Ask { request, state: Arc::clone(state) });
+        }
+    }
+
+    /// Logs what the store has contributed to the end of this leader's lease.
+    pub(in crate::elector) fn explain_lost_lease(&self, lease: Span) {
+        if let Some(seat) = &self.seat {
+            seat.explain_lost_lease(lease);
         }
     }
 

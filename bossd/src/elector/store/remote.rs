@@ -44,6 +44,11 @@ impl Remote {
         Self { client: Rc::new(client.with_addresses_of(&self.client)), ..self.clone() }
     }
 
+    /// Gives `client` what this one knows of the time of the store, if it is for the same `host`.
+    pub(super) fn pass_time_to(&self, client: Client, host: &str) -> Client {
+        if *self.host == *host { client.with_time_of(&self.client) } else { client }
+    }
+
     /// A request has several kilobytes, so it is on the heap and not in each future that awaits it.
     async fn ask<T>(
         &self,

@@ -8,6 +8,7 @@ use super::fitness::Fitness;
 use super::remote::NO_ADDRESS;
 use super::report::LoggedState;
 use super::rival::{LastRival, Rival};
+use super::setbacks::Setbacks;
 use super::signature::SignatureWait;
 use super::thread::{Origin, StoreResult};
 use super::trial::{TrialResult, WriteTrial};
@@ -32,6 +33,7 @@ pub(super) struct Seat {
     no_address: Option<String>,
     pub(super) rival: LastRival,
     signature: SignatureWait,
+    setbacks: Setbacks,
     /// Since when each report has had a trouble, also in seconds since 1970.
     failing_since: Option<(Moment, u64)>,
     /// The end of the credentials in use.
@@ -53,6 +55,7 @@ impl Seat {
             no_address: None,
             rival: LastRival::default(),
             signature: SignatureWait::default(),
+            setbacks: Setbacks::default(),
             failing_since: None,
             expiry: None,
             told: LoggedState::default(),
@@ -68,6 +71,7 @@ impl Seat {
     pub(super) fn request(&mut self) -> Option<StoreRequest> {
         let request = self.proxy.as_mut()?.request()?;
         self.signature.sent(request.id);
+        self.setbacks.sent(clock::now());
         self.rival.sent(clock::now(), request.id);
         Some(request)
     }
@@ -86,6 +90,7 @@ impl Seat {
                     StoreAnswer::Failed { why } if why.contains(NO_ADDRESS) => Some(why.clone()),
                     _ => None,
                 };
+                self.setbacks.answered(now, &answer);
                 self.look_at(node, &answer);
                 if let Some(proxy) = &mut self.proxy {
                     proxy.handle_answer(now, node, id, answer);
@@ -147,6 +152,12 @@ impl Seat {
     pub(super) fn log_first_check(&self) {
         if self.fitness.checked_s().is_none() && self.fitness.trouble().is_none() {
             info!("checking {}: it has no vote for this server until that has ended", self.store);
+        }
+    }
+
+    pub(super) fn explain_lost_lease(&self, lease: Span) {
+        if let Some(why) = self.setbacks.during(lease, clock::now()) {
+            info!("{} has not extended the lease in time: {why}", self.store);
         }
     }
 

@@ -158,10 +158,10 @@ async fn serve(
         let news = news.clone();
         // Each in its own task, because an answer can take long.
         match (order, present.clone()) {
-            (ToStore::Open(access), _) => {
+            (ToStore::Open(access), former) => {
                 let what = FromStore::Done(StoreResult::Opened(access.expiry()));
                 let _ = news.send(StoreNews { seat: access.seat, what });
-                present = Some(Rc::new(OpenRecord::new(*access, helpers)));
+                present = Some(Rc::new(OpenRecord::new(*access, former.as_deref(), helpers)));
             }
             (ToStore::Do(work), Some(record)) => {
                 let helpers = helpers.clone();
@@ -194,8 +194,9 @@ struct OpenRecord {
 }
 
 impl OpenRecord {
-    fn new(access: StoreAccess, helpers: &Helpers) -> Self {
-        let object = StoreObject::open(&access, access.beside.as_deref(), None, helpers);
+    fn new(access: StoreAccess, former: Option<&Self>, helpers: &Helpers) -> Self {
+        let former = former.and_then(|it| it.object.as_ref().ok()).map(Related::Former);
+        let object = StoreObject::open(&access, access.beside.as_deref(), former, helpers);
         Self { access, object }
     }
 
@@ -236,7 +237,7 @@ impl OpenRecord {
         StoreObject::open(
             &self.access,
             Some(&self.access.check),
-            self.object.as_ref().ok(),
+            self.object.as_ref().ok().map(Related::Record),
             helpers,
         )
     }
@@ -245,7 +246,8 @@ impl OpenRecord {
         // A program reads its own.
         let Ok(present @ StoreObject::Remote(_)) = &self.object else { return Ok(()) };
         let access = StoreAccess { files: Ok(files), ..self.access.clone() };
-        let open = |beside| StoreObject::open(&access, beside, Some(present), helpers);
+        let open =
+            |beside| StoreObject::open(&access, beside, Some(Related::Record(present)), helpers);
         // A write to the object of a running check would make the store fail it.
         let own = format!("{}.reload", access.check);
         try_files(&open(Some(&own))?, &open(access.beside.as_deref())?, FOR_NEW_FILES).await
@@ -324,12 +326,20 @@ enum StoreObject {
     Program(ProgramStore<Programs>),
 }
 
+/// An object that is open, from which a new one learns.
+#[derive(Clone, Copy)]
+enum Related<'o> {
+    /// The record in the same store.
+    Record(&'o StoreObject),
+    /// The object that the new one replaces, after a reload or a move.
+    Former(&'o StoreObject),
+}
+
 impl StoreObject {
-    /// `record` is another object in the same store, if one is open.
     fn open(
         access: &StoreAccess,
         beside: Option<&str>,
-        record: Option<&Self>,
+        related: Option<Related<'_>>,
         helpers: &Helpers,
     ) -> Result<Self, String> {
         let address = &access.text.place;
@@ -347,8 +357,11 @@ impl StoreObject {
         let place = beside.map_or_else(|| place.clone(), |suffix| place.beside(suffix));
         let host = place.host().to_owned();
         let client = Client::new(place, credentials, &files.authorities)?;
-        Ok(Self::Remote(match record {
-            Some(Self::Remote(record)) => record.sharing_addresses(client),
+        Ok(Self::Remote(match related {
+            Some(Related::Record(Self::Remote(record))) => record.sharing_addresses(client),
+            Some(Related::Former(Self::Remote(former))) => {
+                Remote::new(former.pass_time_to(client, &host), &host, helpers.look_ups.clone())
+            }
             _ => Remote::new(client, &host, helpers.look_ups.clone()),
         }))
     }

@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use ::store::check::REFUSES_CONDITION;
+use ::store::check::{REFUSES_CONDITION, padded};
 use ::store::{Failure, Store, Swap};
 use election::{Moment, Span, Timing};
 use tokio::time::{Instant, timeout_at};
@@ -48,7 +48,8 @@ pub(super) async fn try_write(object: &impl Store, record: &impl Store) -> Trial
     };
     let text = format!("boss trial {:016x}\n", crate::elector::seed());
     let begun = clock::now();
-    let written = object.swap(found.as_ref().map(|it| it.tag.as_str()), text.as_bytes()).await;
+    let written =
+        object.swap(found.as_ref().map(|it| it.tag.as_str()), &padded(text.as_bytes())).await;
     let took = begun.elapsed(clock::now());
     match written {
         Ok(Swap::Done(_)) => TrialResult::MayWrite(took),

@@ -287,6 +287,7 @@ fn a_store_that_is_away_matters_only_if_a_server_is_lost_too() {
     renewals(&mut bed, &boss, 20);
     bed.host_dies(1 - boss.index);
     nobody_acts(&mut bed);
+    bed.logged(boss.index, &format!("{TIE} has not extended the lease in time: "));
     bed.judge(None);
     store.set(Mood::Good);
     let again = bed.boss_after(&boss);

@@ -191,11 +191,9 @@ pub async fn introduce(
     let refused = |error: &dyn std::fmt::Display| End::Refused(error.to_string());
     let identity = Identity::new(&own.cluster, member).map_err(|error| refused(&error))?;
     let name = ServerName::try_from(identity.dns_name()).map_err(|error| refused(&error))?;
-    let stream = timeout(CONNECTING, TcpStream::connect(address)).await;
+    let stream = timeout(CONNECTING, ::store::tcp::connect(address)).await;
     let stream = stream.unwrap_or(Err(ErrorKind::TimedOut.into()));
     let stream = stream.map_err(|error| End::Unreachable(address, error))?;
-    // Each frame is one packet. An error has no consequence.
-    let _ = stream.set_nodelay(true);
     let mut stream = TlsConnector::from(client).connect(name, stream).await?;
     let certificate = security::certified(stream.get_ref().1)?;
     wire::write(&mut stream, &wire::frame(kind::ATTACH, attach)).await?;

@@ -65,6 +65,9 @@ async fn a_record_that_one_server_has_written_is_found_by_the_other() {
     let origin = Origin::Issued(authority_id(&authority.certificate()).expect("an authority"));
     let written = ask(&store, &alpha, swap(None), &state).await;
     assert_eq!(written, (StoreAnswer::Swapped { tag: tag.clone() }, origin));
+    let longest_of_check = ::store::check::padded(b"boss check 0123456789abcdef 12\n").len();
+    let length = store.object.borrow().as_ref().map(|object| object.bytes.len());
+    assert!(length > Some(longest_of_check), "the check asks too much of a store: {length:?}");
     assert_eq!(ask(&store, &beta, swap(None), &state).await.0, StoreAnswer::Changed);
     let found = ask(&store, &beta, StoreOrder::Read, &state).await.0;
     assert_eq!(found, StoreAnswer::Found { tag: tag.clone(), record: record.clone() });
