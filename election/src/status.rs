@@ -8,7 +8,7 @@ use crate::cluster_state::ClusterState;
 use crate::eligibility::Ineligible;
 use crate::fence_window::FenceWindow;
 use crate::follower::LeaderPhase;
-use crate::id::{Epoch, Incarnation, NodeId, Term};
+use crate::id::{Epoch, Incarnation, NodeId, Term, Version};
 use crate::members::Kind;
 use crate::message::Facts;
 use crate::moment::{Moment, Span};
@@ -93,6 +93,10 @@ pub struct PeerView {
     pub heard: Option<Span>,
     /// The facts in its last answer. Known only to the leader.
     pub facts: Option<Facts>,
+    /// K1: the version that it has acknowledged in this term. Known only to the leader.
+    pub accepted: Option<Version>,
+    /// This leader has sent a later version.
+    pub is_behind: bool,
 }
 
 impl Node {
@@ -227,12 +231,17 @@ impl Node {
                     Mode::Leader(leader) => leader.progress.get(name),
                     _ => None,
                 };
+                let (accepted, sent) =
+                    (progress.and_then(|p| p.accepted), self.durable.state.version);
+                let has_sent = matches!(&self.standing, Mode::Leader(it) if it.term == sent.term);
                 PeerView {
                     node: name.clone(),
                     incarnation: peer.map(|p| p.incarnation),
                     connected: peer.is_some_and(|p| p.connected),
                     heard: progress.and_then(|p| p.heard).map(|heard| heard.elapsed(now)),
                     facts: progress.map(|p| p.facts),
+                    accepted,
+                    is_behind: has_sent && accepted < Some(sent),
                 }
             })
             .collect()

@@ -242,6 +242,8 @@ kinds! {
     LOST = "754c0708d24a4e83a4ee450e67a1e495";
     /// A member was stopped in order.
     MEMBER_LEFT = "e1287355b9f14a0bba433876c9c6ffda";
+    /// A voter is connected to the leader, but takes no new cluster state.
+    VOTER_LAGS = "a5b206a9acb34ff19c48cfd2464eef78";
     /// This node cannot use the record in the store.
     STORE_LOST = "9691899e88c048c9b2ab000a29c3f117";
     /// This node can use the record in the store again.

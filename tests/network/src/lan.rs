@@ -177,6 +177,23 @@ impl Space {
         run_with("ip", &["-n", &self.name, "-batch", "-"], lines).map(drop)
     }
 
+    /// Drops larger packets that arrive there, without a message to their sender. TCP there then sends
+    /// single packets, as on a cable, so call this for both ends of a connection.
+    pub fn drop_larger_than(&self, bytes: u16) -> Result<(), String> {
+        self.ip("link set eth0 gso_max_segs 1\n")?;
+        self.drop_arriving(&format!("ip length > {bytes}"))
+    }
+
+    /// Drops what meets this condition of nftables, in place of the one before.
+    pub fn drop_arriving(&self, condition: &str) -> Result<(), String> {
+        let rules = format!(
+            "add table ip narrow\nflush table ip narrow\n\
+             add chain ip narrow in {{ type filter hook input priority 0; }}\n\
+             add rule ip narrow in iifname eth0 {condition} drop\n"
+        );
+        run_with("ip", &["netns", "exec", &self.name, "nft", "-f", "-"], &rules).map(drop)
+    }
+
     /// Returns all addresses of the interfaces there.
     pub fn addresses(&self) -> Result<Vec<IpAddr>, String> {
         let ip = |entry: InterfaceAddress| -> Option<IpAddr> {

@@ -28,6 +28,10 @@ impl RemoteStore {
         format!("s3:http://{ADDRESS}:{PORT}/boss/{key}")
     }
 
+    pub fn space(&self) -> &Space {
+        &self.space
+    }
+
     /// Cuts the link of the store, or restores it.
     pub fn set_link(&self, up: bool) -> Result<(), String> {
         let state = if up { "up" } else { "down" };

@@ -5,6 +5,7 @@
 mod candidates;
 mod certificates;
 mod healths;
+mod lagging;
 mod member_news;
 mod observers;
 mod painting;
@@ -41,6 +42,7 @@ use crate::tls::CertFacts;
 use candidates::Candidates;
 use certificates::Certificates;
 use healths::Healths;
+use lagging::LaggingVoters;
 use presences::Presences;
 use virtual_addresses::VirtualAddresses;
 
@@ -174,6 +176,7 @@ pub struct Background {
     pub(in crate::elector) promote_failed: Option<String>,
     healths: CopyOnWrite<Healths>,
     candidates: Candidates,
+    lagging: LaggingVoters,
     presences: CopyOnWrite<Presences>,
     /// The problems of the members without a vote, as the leader tells them.
     told_troubles: Vec<(String, HealthAlarm)>,
@@ -228,6 +231,7 @@ impl Background {
             healths: CopyOnWrite::default(),
             candidates: Candidates::default(),
             presences: CopyOnWrite::default(),
+            lagging: LaggingVoters::default(),
             told_troubles: Vec::new(),
             told_verdict: None,
             member_log: CopyOnWrite::default(),
@@ -392,6 +396,7 @@ impl Background {
         links: Vec<LinkStatus>,
     ) -> Picture {
         self.chronicle.look(now, clock::wall_s(), &snapshot);
+        self.lagging.look(now, &snapshot);
         // A voter forgets a silent leader when it asks for votes. An observer never does that.
         let me = snapshot.state.members.find(&snapshot.me);
         if me.is_some_and(|me| !me.kind.votes()) && snapshot.promise_left == Span::ZERO {

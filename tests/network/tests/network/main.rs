@@ -16,6 +16,7 @@ mod lost_address;
 mod members;
 mod memory;
 mod names;
+mod narrow_paths;
 mod observers;
 mod own_address;
 mod partitions;

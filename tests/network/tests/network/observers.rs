@@ -13,15 +13,35 @@ const OBSERVER: usize = 5;
 
 /// Starts this number of voters, and an attached observer as the last host.
 fn with_observer(voters: usize, options: Options) -> Site {
-    let mut site = Site::prepare(&plan(voters + 1), options);
+    let mut site = prepare_with_observer(voters, options);
+    site.start_all().expect("started");
+    site
+}
+
+pub(crate) fn prepare_with_observer(voters: usize, options: Options) -> Site {
+    let site = Site::prepare(&plan(voters + 1), options);
     for host in 0..site.size() {
         let text = fs::read_to_string(site.node(host).config()).expect("a file");
         let text = without(&text, &[&site.node(voters).name]);
         fs::write(site.node(host).config(), text).expect("ours");
     }
     attach(&site);
-    site.start_all().expect("started");
     site
+}
+
+/// Lists so many observers as members. Their hosts do not exist.
+pub(crate) fn add_absent_members(site: &Site, count: u8) {
+    for host in 0..site.size() {
+        let mut text = fs::read_to_string(site.node(host).config()).expect("a file");
+        for number in 20..20 + count {
+            let address = format!("10.77.0.{number}:26770");
+            let _ = write!(
+                text,
+                "\n[[member]]\nname = \"web-{number}\"\nkind = \"observer\"\naddress = \"{address}\"\n"
+            );
+        }
+        fs::write(site.node(host).config(), text).expect("ours");
+    }
 }
 
 #[test]
@@ -86,17 +106,7 @@ fn many_members_that_are_off_do_not_delay_the_heartbeats() {
         return;
     }
     let mut site = Site::prepare(&plan(3), Options::default());
-    for host in 0..site.size() {
-        let mut text = fs::read_to_string(site.node(host).config()).expect("a file");
-        for number in 20..100 {
-            let address = format!("10.77.0.{number}:26770");
-            let _ = write!(
-                text,
-                "\n[[member]]\nname = \"web-{number}\"\nkind = \"observer\"\naddress = \"{address}\"\n"
-            );
-        }
-        fs::write(site.node(host).config(), text).expect("ours");
-    }
+    add_absent_members(&site, 80);
     site.start_all().expect("started");
     let boss = site.boss();
     renewals(&mut site, &boss, 100);

@@ -20,6 +20,8 @@ fn lost() -> Snapshot {
         connected,
         heard: None,
         facts: None,
+        accepted: None,
+        is_behind: false,
     };
     snapshot.peers = vec![peer("alpha", false), peer("gamma", true)];
     snapshot.promise_left = Span::ZERO;

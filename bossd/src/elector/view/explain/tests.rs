@@ -144,6 +144,8 @@ pub(crate) fn snapshot() -> Snapshot {
             connected: true,
             heard: None,
             facts: None,
+            accepted: None,
+            is_behind: false,
         }],
     }
 }

@@ -89,6 +89,7 @@ impl Background {
         let told = told.chain(gaps.map(|text| (Degraded, text)));
         let named = |(level, text)| model::Alarm { level, text: format!("{me}: {text}") };
         let mut alarms: Vec<_> = told.map(named).collect();
+        alarms.extend(self.lagging.alarms(me).map(|text| model::Alarm { level: Degraded, text }));
         for link in links {
             // It does not begin with this node's name, because this node can still become boss.
             let is_refused = link.refusal.is_some() && members.has_vote(me);
