@@ -24,7 +24,7 @@ use crate::{Authorities, Failure, MOST_BYTES, Object, Store, Swap};
 /// After this time without an answer, the same request is sent on a second connection. Its
 /// condition makes that harmless, except for a write that creates the object.
 const PATIENCE: Duration = Duration::from_millis(300);
-/// How long the answer to one of two equal requests waits for the other if it is not enough alone.
+/// How long the answer to the second request waits for another one if it is not enough alone.
 const FOR_THE_OTHER: Duration = Duration::from_secs(1);
 /// The longest time that a caller waits.
 const MOST_TIME: Duration = Duration::from_secs(5);
@@ -93,7 +93,7 @@ impl Client {
         let judge =
             |response: Result<Response, Failure>| -> Result<T, Failure> { judge(&response?) };
         let request = request.encode();
-        let kept = self.pool.kept();
+        let (kept, started) = (self.pool.kept(), Instant::now());
         let may_be_dead = AtomicBool::new(kept.is_some());
         let mut first = pin!(self.attempt(&request, kept, &is_good));
         let anew = || self.attempt(&request, None, &is_good);
@@ -127,7 +127,8 @@ impl Client {
             return Outcome { result, other: Some(pending()) };
         }
         let other = async { if is_first { second.await } else { judge(first.await) } };
-        let other = timeout(FOR_THE_OTHER, other).await.unwrap_or_else(|_| pending());
+        let patience = if is_first { for_new_connection(started.elapsed()) } else { FOR_THE_OTHER };
+        let other = timeout(patience, other).await.unwrap_or_else(|_| pending());
         Outcome { result, other: Some(other) }
     }
 
@@ -266,6 +267,12 @@ impl Outcome<Swap> {
             }
         }
     }
+}
+
+/// Returns how long to wait for the second request if the first one `took` this long. With TCP and TLS, a new
+/// connection needs up to four times as many round trips as a kept one.
+fn for_new_connection(took: Duration) -> Duration {
+    (took * 4).min(MOST_TIME / 2)
 }
 
 fn is_known<T>(result: &Result<T, Failure>) -> bool {

@@ -1,7 +1,9 @@
 //! What this server has for one member that is a store. Another address or name gets a new seat.
 
 use ::store::Expiry;
-use election::{Moment, Node, NodeId, Proxy, Span, StoreAnswer, StoreRequest, StoreView};
+use election::{
+    Moment, Node, NodeId, Proxy, Span, StoreAnswer, StoreOrder, StoreRequest, StoreView,
+};
 use tracing::{info, warn};
 
 use super::fitness::Fitness;
@@ -34,6 +36,8 @@ pub(super) struct Seat {
     pub(super) rival: LastRival,
     signature: SignatureWait,
     setbacks: Setbacks,
+    /// The id of the latest write of the record.
+    last_write: Option<u64>,
     /// Since when each report has had a trouble, also in seconds since 1970.
     failing_since: Option<(Moment, u64)>,
     /// The end of the credentials in use.
@@ -56,6 +60,7 @@ impl Seat {
             rival: LastRival::default(),
             signature: SignatureWait::default(),
             setbacks: Setbacks::default(),
+            last_write: None,
             failing_since: None,
             expiry: None,
             told: LoggedState::default(),
@@ -73,6 +78,9 @@ impl Seat {
         self.signature.sent(request.id);
         self.setbacks.sent(clock::now());
         self.rival.sent(clock::now(), request.id);
+        if matches!(request.order, StoreOrder::Swap { .. }) {
+            self.last_write = Some(request.id);
+        }
         Some(request)
     }
 
@@ -90,6 +98,9 @@ impl Seat {
                     StoreAnswer::Failed { why } if why.contains(NO_ADDRESS) => Some(why.clone()),
                     _ => None,
                 };
+                if self.last_write == Some(id) && matches!(answer, StoreAnswer::Failed { .. }) {
+                    self.trial.repeat_soon(now);
+                }
                 self.setbacks.answered(now, &answer);
                 self.look_at(node, &answer);
                 if let Some(proxy) = &mut self.proxy {

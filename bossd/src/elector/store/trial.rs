@@ -1,6 +1,6 @@
-//! Tries one write beside the record, after each start and reload, and once an hour. A follower only reads
-//! the record, so credentials that may not write would otherwise be noticed in a failover, when it is too
-//! late.
+//! Tries one write beside the record, after each start, reload and failed write, and once an hour. A follower
+//! only reads the record, so credentials that may not write would otherwise be noticed in a failover, when it
+//! is too late.
 
 use std::time::Duration;
 
@@ -17,6 +17,8 @@ const FIRST_PAUSE: Span = Span::from_secs(5);
 const LONGEST_PAUSE: Span = Span::from_secs(12);
 /// The pause after a trial that has succeeded. The permissions of a store can change at any time.
 const AFTER_SUCCESS: Span = Span::from_secs(3600);
+/// The proxy forgets a failed write after a minute. A failover is over long before this.
+const AFTER_FAILED_WRITE: Span = Span::from_secs(30);
 /// The checks of a reload have four seconds.
 pub(super) const FOR_NEW_FILES: Duration = Duration::from_secs(3);
 
@@ -104,6 +106,12 @@ impl WriteTrial {
     /// The credentials may be others than those of the last write.
     pub(super) fn ask(&mut self) {
         (self.due, self.failures) = (Some(Moment::default()), 0);
+    }
+
+    /// A write of the record has failed. A trial has to show whether that lasts.
+    pub(super) fn repeat_soon(&mut self, now: Moment) {
+        let soon = now.plus(AFTER_FAILED_WRITE);
+        self.due = self.due.filter(|due| due.over_when_either(soon)).or(Some(soon));
     }
 
     /// A write has succeeded. The next trial is due in an hour at the latest.
@@ -273,5 +281,15 @@ mod tests {
         assert!(!trial.begins(at(1)));
         trial.ended(at(1), TrialResult::MayWrite(Span::ZERO));
         assert!(trial.begins(at(1)));
+    }
+
+    #[test]
+    fn a_failed_write_brings_the_next_trial_forward_and_more_do_not_delay_it() {
+        let at = |seconds| Moment::default().plus(Span::from_secs(seconds));
+        let mut trial = WriteTrial::default();
+        trial.repeat_later(at(0));
+        trial.repeat_soon(at(10));
+        trial.repeat_soon(at(35));
+        assert!(!trial.begins(at(39)) && trial.begins(at(41)));
     }
 }
