@@ -4,10 +4,9 @@
 //! `check` finds out whether a store keeps its word.
 //!
 //! A request is sent once, and a second time if the answer is late or its connection lost. It is sent
-//! a third time if a kept connection stays silent and the second one fails. A write
-//! that creates the object is never sent again. No request is repeated later, and no redirect is
-//! followed: the caller needs to know when the first request left.
-//! The credentials are those that it gives.
+//! a third time if a kept connection stays silent and the second one fails. A write that creates the
+//! object is never sent again. No request is repeated later, and no redirect is followed: the caller
+//! needs to know when the first request left. The credentials are those that it gives.
 //!
 //! `client` is the place to start reading.
 #![forbid(unsafe_code)]

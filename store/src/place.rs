@@ -98,7 +98,7 @@ impl Place {
         beside
     }
 
-    pub(crate) fn has_tls(&self) -> bool {
+    pub fn has_tls(&self) -> bool {
         self.tls
     }
 

@@ -19,6 +19,17 @@ impl CheckedStore {
         span(figures.typical) > self.timing.store_patience()
     }
 
+    /// Returns a warning if a request may be late when it needs a new connection. TCP and TLS each add a
+    /// round trip, which the figures lack.
+    fn too_far(&self, typical: Span) -> Option<String> {
+        let setting =
+            correction(&self.timing, typical.times(3)).filter(|_| self.place.has_tls())?;
+        Some(format!(
+            "if the store is far away, a new connection takes three times as long, and the boss may \
+             have to stop for a moment. Then set {setting} in [timing]"
+        ))
+    }
+
     pub(super) fn exit_status(&self, findings: &Findings) -> u8 {
         if self.is_too_slow(&findings.figures) { sysexits::UNFIT } else { sysexits::OK }
     }
@@ -76,7 +87,12 @@ impl CheckedStore {
         line("answers", &format!("{typical} typically, {longest} at most"));
         let profile = self.timing.profile.name();
         match correction(&self.timing, longest) {
-            None => line("timing", &format!("profile {profile} suits it")),
+            None => {
+                line("timing", &format!("profile {profile} suits it"));
+                if let Some(warning) = self.too_far(typical) {
+                    line("warning", &warning);
+                }
+            }
             Some(setting) => {
                 let effect = if self.is_too_slow(figures) {
                     "bossd does not wait for these answers, so the store has no vote"
@@ -174,6 +190,21 @@ mod tests {
             assert!(report.contains("only 5 of 32 writers"), "{report}");
             assert_eq!(subject.exit_status(&findings), status, "{report}");
             assert!(report.contains(verdict) && report.contains("lease = \"3s\""), "{report}");
+        }
+    }
+
+    #[test]
+    fn the_report_warns_if_only_a_kept_connection_is_fast_enough() {
+        let how = StoreChecking { address: Some("run:/bin/sh web".into()), ..Default::default() };
+        let mut subject =
+            CheckedStore::find(Path::new("/nowhere/cluster.toml"), &how).expect("valid");
+        subject.place = store::Place::parse("etcd:https://127.0.0.1/web").expect("valid");
+        subject.timing = Timing::of(Profile::Pair);
+        for (ms, warns) in [(300, false), (370, true)] {
+            let time = Duration::from_millis(ms);
+            let figures = Figures { typical: time, longest: time, racers: 32 };
+            let report = subject.report(&Findings { used_by: None, figures });
+            assert_eq!(report.contains("Then set lease = \"3s\""), warns, "{report}");
         }
     }
 }
