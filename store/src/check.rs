@@ -145,6 +145,16 @@ pub fn padded(text: &[u8]) -> Vec<u8> {
     [&LINE.repeat(38), text].concat()
 }
 
+/// Reads, and once more after a quick failure. This gets past one error, or a refusal for the clock.
+/// Nobody should wait twice for a silent store.
+pub async fn first_read(store: &impl Store) -> Result<Option<Object>, Failure> {
+    let started = Instant::now();
+    match store.read().await {
+        Err(_) if started.elapsed() < PAUSE => store.read().await,
+        found => found,
+    }
+}
+
 /// Repeats a request until it has a clear answer.
 async fn until_clear<T>(ask: impl AsyncFn() -> Result<T, Failure>) -> Result<T, Unfit> {
     for _ in 1..TRIES {
@@ -200,13 +210,7 @@ impl RaceWatch {
 impl<S: Store + 'static> Check<S> {
     /// Returns the tag of the object, which is created if it is missing.
     async fn begin(&mut self) -> Result<String, Unfit> {
-        let started = Instant::now();
-        let mut found = self.store.read().await;
-        // This gets past one error, or a refusal for the clock. Nobody should wait twice for a silent store.
-        if found.is_err() && started.elapsed() < PAUSE {
-            found = self.store.read().await;
-        }
-        match found.map_err(|why| Unfit::Unreachable(why.to_string()))? {
+        match first_read(&*self.store).await.map_err(|why| Unfit::Unreachable(why.to_string()))? {
             Some(object) => Ok(object.tag),
             None => self.write(None).await.map(|object| object.tag),
         }

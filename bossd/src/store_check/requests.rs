@@ -76,7 +76,7 @@ impl CheckedStore {
         beside: S,
         tries: usize,
     ) -> Result<Findings, String> {
-        let mut found = record.read().await;
+        let mut found = store::check::first_read(&record).await;
         for _ in 1..tries {
             if found.is_err() {
                 found = record.read().await;
