@@ -33,8 +33,8 @@ const PAUSE: Duration = Duration::from_secs(1);
 
 /// The store says that an object has changed, and a read shows that it has not.
 pub const REFUSES_CONDITION: &str = "it refuses a write for its condition, although the object has \
-    not changed. Does a proxy change the ETags? If it is a program, that must be allowed to write, and \
-    must not exit with 1 after an error";
+    not changed. Does a proxy change the ETags, or answer from a cache? If it is a program, that must be \
+    allowed to write, and must not exit with 1 after an error";
 
 /// The time that writes took, and how hard the races were.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -135,7 +135,7 @@ pub async fn check<S: Store + 'static>(store: Rc<S>) -> Result<Figures, Unfit> {
         return Err(Unfit::RevivesDeleted);
     }
     check.race_often(tag).await?;
-    revives.map(|_| check.figures())
+    revives.map(|_| check.figures()).map_err(no_answer)
 }
 
 /// Makes a text longer than a packet, but not than the smallest record. Some stores and some
@@ -156,15 +156,17 @@ pub async fn first_read(store: &impl Store) -> Result<Option<Object>, Failure> {
 }
 
 /// Repeats a request until it has a clear answer.
-async fn until_clear<T>(ask: impl AsyncFn() -> Result<T, Failure>) -> Result<T, Unfit> {
+pub(crate) async fn until_clear<T>(
+    ask: impl AsyncFn() -> Result<T, Failure>,
+) -> Result<T, Failure> {
     for _ in 1..TRIES {
         match ask().await {
             Err(Failure::Unknown(_)) => {}
-            result => return result.map_err(no_answer),
+            result => return result,
         }
         sleep(PAUSE).await;
     }
-    ask().await.map_err(no_answer)
+    ask().await
 }
 
 struct Check<S> {
@@ -289,7 +291,7 @@ impl<S: Store + 'static> Check<S> {
     }
 
     async fn read(&self) -> Result<Option<Object>, Unfit> {
-        until_clear(async || self.store.read().await).await
+        until_clear(async || self.store.read().await).await.map_err(no_answer)
     }
 
     async fn race_often(&mut self, mut tag: String) -> Result<(), Unfit> {

@@ -228,6 +228,10 @@ impl Store for Client {
         .await
     }
 
+    fn unused_tag(&self) -> Option<&'static str> {
+        Some(self.protocol.unused_tag())
+    }
+
     async fn revives(&self) -> Result<bool, Failure> {
         let Protocol::S3(s3) = &self.protocol else { return Ok(false) };
         let now = self.clock.now().at;

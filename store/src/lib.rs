@@ -25,6 +25,7 @@ mod gcs;
 mod message;
 mod place;
 mod pool;
+pub mod probe;
 mod protocol;
 mod s3;
 mod sigv4;
@@ -90,5 +91,10 @@ pub trait Store {
     /// makers speak it.
     fn revives(&self) -> impl Future<Output = Result<bool, Failure>> {
         async { Ok(false) }
+    }
+
+    /// Returns a well-formed tag that no object ever has. The tags of a program have no known form.
+    fn unused_tag(&self) -> Option<&'static str> {
+        None
     }
 }

@@ -30,7 +30,10 @@ impl Request {
         for (name, value) in &self.headers {
             head.extend([*name, ": ", value.as_str(), "\r\n"]);
         }
-        if self.method != "GET" {
+        if self.method == "GET" {
+            // No signature has to cover this.
+            head.push_str("cache-control: no-cache\r\n");
+        } else {
             head.extend(["content-length: ", self.body.len().to_string().as_str(), "\r\n"]);
         }
         head.push_str("\r\n");

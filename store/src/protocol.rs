@@ -8,7 +8,7 @@ use crate::etcd::Etcd;
 use crate::gcs::Google;
 use crate::message::{Request, Response};
 use crate::place::{Kind, Place};
-use crate::s3::S3;
+use crate::s3::{self, S3};
 use crate::{Failure, Object, Swap};
 
 pub(crate) enum Protocol {
@@ -55,6 +55,16 @@ impl Protocol {
     pub(crate) fn login(&self) -> Option<Request> {
         let Self::Etcd(etcd) = self else { return None };
         etcd.login()
+    }
+
+    pub(crate) fn unused_tag(&self) -> &'static str {
+        match self {
+            Self::S3(_) => s3::UNUSED_TAG,
+            // The time of a write, here one before the year 1900.
+            Self::Azure(_) => "\"0x850000000000000\"",
+            // A time in microseconds, or the number of all writes.
+            Self::Google(_) | Self::Etcd(_) => "9000000000000000",
+        }
     }
 
     pub(crate) fn read(&self, token: Option<&str>, now: Timestamp) -> Request {

@@ -16,7 +16,7 @@ const TAG: &str = "etag";
 /// The end of a key that a good store never has. No name of a server has a dot.
 const MISSING: &str = ".missing";
 /// No content has this tag.
-const UNUSED_TAG: &str = "\"00000000000000000000000000000000\"";
+pub(crate) const UNUSED_TAG: &str = "\"00000000000000000000000000000000\"";
 const REVIVED: &str = "boss check: this write had to be refused, because the object was missing\n";
 
 pub(crate) struct S3 {

@@ -1,5 +1,5 @@
 //! `bossd --check-store`: tries out the store that has the third vote of two servers, and says whether
-//! the timing of the cluster suits it. It needs no running daemon, and writes only beside the record.
+//! the timing of the cluster suits it. It needs no running daemon, and does not change the record.
 
 mod report;
 mod requests;

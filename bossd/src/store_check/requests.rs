@@ -5,6 +5,7 @@ use std::pin::pin;
 use std::rc::Rc;
 
 use store::check::{Figures, Unfit, check};
+use store::probe::{ProbeResult, probe};
 use store::{Client, Store};
 use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{SignalKind, signal};
@@ -94,8 +95,15 @@ impl CheckedStore {
         {
             return Err(other_cluster(other));
         }
-        let figures = check(Rc::new(beside)).await.map_err(|unfit| unfit.to_string())?;
-        Ok(Findings { used_by, figures })
+        let beside = Rc::new(beside);
+        let figures = check(Rc::clone(&beside)).await.map_err(|unfit| unfit.to_string())?;
+        // Without a configuration, the record may be that of another cluster.
+        let is_own = used_by.is_some() && used_by == self.cluster;
+        match probe(&*beside, is_own.then_some(&record)).await {
+            ProbeResult::Forbidden(why) => Err(why),
+            ProbeResult::IgnoresCondition => Err(Unfit::IgnoresCondition.to_string()),
+            ProbeResult::Passed | ProbeResult::Unclear => Ok(Findings { used_by, figures }),
+        }
     }
 }
 

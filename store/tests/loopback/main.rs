@@ -32,6 +32,7 @@ async fn an_object_is_changed_only_by_whoever_knows_its_tag() {
 
     let state = server.state();
     assert!(state.connections < state.requests.len(), "no connection was used again");
+    assert!(state.requests[0].contains("\r\ncache-control: no-cache\r\n"));
 }
 
 #[tokio::test]

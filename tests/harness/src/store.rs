@@ -63,6 +63,8 @@ pub enum Mood {
 pub const READER: &str = "reader";
 /// The access key that may only read the record itself.
 pub const RECORD_READER: &str = "record-reader";
+/// The access key that may write everything but the record.
+pub const CHECK_WRITER: &str = "check-writer";
 
 /// A running store. Dropping it ends it.
 #[derive(Debug)]
@@ -161,7 +163,8 @@ impl State {
             let user = format!("Credential={user}/");
             request.header("authorization").is_some_and(|it| it.contains(&user))
         };
-        if is_from(RECORD_READER) && request.key.contains(".check-") {
+        let is_of_check = request.key.contains(".check-");
+        if is_from(RECORD_READER) && is_of_check {
             return answer(403, "", b"");
         }
         let versions = self.objects.entry(request.key.clone()).or_default();
@@ -172,7 +175,7 @@ impl State {
                 None => answer(404, "", NO_SUCH_KEY),
             };
         }
-        if is_from(READER) || is_from(RECORD_READER) {
+        if is_from(READER) || is_from(RECORD_READER) || (is_from(CHECK_WRITER) && !is_of_check) {
             return answer(403, "", b"");
         }
         let fits = match (request.header("if-match"), request.header("if-none-match")) {
@@ -229,6 +232,11 @@ impl Request {
         Some(request)
     }
 
+    /// Returns the method, or `PROBE` for a write that is meant to be refused.
+    fn kind(&self) -> &str {
+        if self.body == b"\n" { "PROBE" } else { &self.method }
+    }
+
     /// `name` is in lower case.
     fn header(&self, name: &str) -> Option<&str> {
         let mut headers = self.head.lines().filter_map(|line| line.split_once(": "));
@@ -247,7 +255,7 @@ fn answer_all(stream: TcpStream, state: &Mutex<State>) -> Option<()> {
         let request = Request::read(&mut stream)?;
         let mood = {
             let mut state = lock(state);
-            state.requests.push(format!("{} {}", request.method, request.key));
+            state.requests.push(format!("{} {}", request.kind(), request.key));
             state.mood
         };
         let (before, after) = match mood {

@@ -91,7 +91,7 @@ impl Driver {
         if !store_status::is_read_by(me, node.state()) {
             return;
         }
-        self.store.check_if_due(now, || all_are_here(node, me));
+        self.store.check_if_due(now, node, || all_are_here(node, me));
         let is_full = |(boss, _)| self.background.has_full_disk(&boss);
         // Only the leader makes a new record.
         let is_missed = || {

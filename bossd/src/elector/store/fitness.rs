@@ -48,6 +48,24 @@ pub(super) struct FitnessResult {
     pub(super) longest_ms: u64,
 }
 
+impl FitnessResult {
+    /// Returns the verdict of this moment on the store with this address.
+    pub(super) fn new(address: &str, result: Result<Figures, Unfit>) -> Self {
+        let ms = |figure: fn(&Figures) -> Duration| {
+            let ms = result.as_ref().map_or(0, |figures| figure(figures).as_millis());
+            u64::try_from(ms).unwrap_or(u64::MAX)
+        };
+        Self {
+            is_final: matches!(result, Err(Unfit::SeveralWinners(_))),
+            address: address.to_owned(),
+            checked_s: clock::wall_s(),
+            typical_ms: ms(|figures| figures.typical),
+            longest_ms: ms(|figures| figures.longest),
+            unfit: result.err().map(|unfit| unfit.to_string()),
+        }
+    }
+}
+
 /// Why a check has found nothing out. A store that is away has not failed.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
@@ -76,18 +94,7 @@ pub(super) async fn examine<S: Store + 'static>(
     if let Some(warning) = result.as_ref().ok().and_then(Figures::few_racers) {
         warn!(message_id = journal::STORE_CHECK_WEAK, "in the check of the store, {warning}");
     }
-    let ms = |figure: fn(&Figures) -> Duration| {
-        let ms = result.as_ref().map_or(0, |figures| figure(figures).as_millis());
-        u64::try_from(ms).unwrap_or(u64::MAX)
-    };
-    Ok(FitnessResult {
-        is_final: matches!(result, Err(Unfit::SeveralWinners(_))),
-        address: address.to_owned(),
-        checked_s: clock::wall_s(),
-        typical_ms: ms(|figures| figures.typical),
-        longest_ms: ms(|figures| figures.longest),
-        unfit: result.err().map(|unfit| unfit.to_string()),
-    })
+    Ok(FitnessResult::new(address, result))
 }
 
 /// Returns the last verdict on the store with this address. A damaged file counts as none.

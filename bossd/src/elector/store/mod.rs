@@ -2,6 +2,7 @@
 //! with the thread that talks to the store. The proxy is used only after the store has passed its check.
 
 mod fitness;
+mod probing;
 mod program;
 mod remote;
 mod report;
@@ -184,14 +185,12 @@ impl StoreMember {
     pub(in crate::elector) fn check_if_due(
         &mut self,
         now: Moment,
-        all_are_here: impl FnOnce() -> bool,
+        node: &Node,
+        all_are_here: impl Fn() -> bool,
     ) {
         let Some(seat) = self.seat.as_mut().filter(|_| self.thread.is_some()) else { return };
-        if seat.fitness.begins(now, clock::wall_s(), all_are_here) {
-            seat.log_first_check();
-            self.order(StoreWork::Check);
-        } else if seat.fitness.is_at_rest() && seat.trial.begins(now) {
-            self.order(StoreWork::TryWrite);
+        if let Some(work) = seat.due_work(now, node, all_are_here) {
+            self.order(work);
         }
     }
 

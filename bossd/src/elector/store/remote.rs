@@ -96,6 +96,10 @@ impl Store for Remote {
         self.ask(Box::pin(self.client.swap(expected, bytes))).await
     }
 
+    fn unused_tag(&self) -> Option<&'static str> {
+        self.client.unused_tag()
+    }
+
     async fn revives(&self) -> Result<bool, Failure> {
         self.ask(Box::pin(self.client.revives())).await
     }

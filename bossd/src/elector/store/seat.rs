@@ -2,17 +2,18 @@
 
 use ::store::Expiry;
 use election::{
-    Moment, Node, NodeId, Proxy, Span, StoreAnswer, StoreOrder, StoreRequest, StoreView,
+    Moment, Node, NodeId, Proxy, Span, Standing, StoreAnswer, StoreOrder, StoreRequest, StoreView,
 };
 use tracing::{info, warn};
 
 use super::fitness::Fitness;
+use super::probing::Probing;
 use super::remote::NO_ADDRESS;
 use super::report::LoggedState;
 use super::rival::{LastRival, Rival};
 use super::setbacks::Setbacks;
 use super::signature::SignatureWait;
-use super::thread::{Origin, StoreResult};
+use super::thread::{Origin, StoreResult, StoreWork};
 use super::trial::{TrialResult, WriteTrial};
 use crate::elector::view::store_status::StoreFacts;
 use crate::tls::AuthorityId;
@@ -26,6 +27,7 @@ pub(super) struct Seat {
     pub(super) proxy: Option<Proxy>,
     pub(super) fitness: Fitness,
     pub(super) trial: WriteTrial,
+    probing: Probing,
     /// The last answer showed no record that has a vote.
     pub(super) is_unborn: bool,
     /// The last answer showed no record at all, although the cluster knows one.
@@ -54,6 +56,7 @@ impl Seat {
             proxy: None,
             fitness: Fitness::new(),
             trial: WriteTrial::default(),
+            probing: Probing::default(),
             is_unborn: false,
             is_missing: false,
             no_address: None,
@@ -82,6 +85,31 @@ impl Seat {
             self.last_write = Some(request.id);
         }
         Some(request)
+    }
+
+    /// Returns the check, trial or probe that begins now. `all_are_here` says whether the other servers with a
+    /// vote are connected.
+    pub(super) fn due_work(
+        &mut self,
+        now: Moment,
+        node: &Node,
+        all_are_here: impl Fn() -> bool,
+    ) -> Option<StoreWork> {
+        // A good verdict must not follow at once on the bad one of a probe.
+        if !self.probing.is_running() && self.fitness.begins(now, clock::wall_s(), &all_are_here) {
+            self.log_first_check();
+            return Some(StoreWork::Check);
+        }
+        if !self.fitness.is_at_rest() {
+            return None;
+        }
+        if self.trial.begins(now) {
+            return Some(StoreWork::TryWrite);
+        }
+        let is_whole = || all_are_here() && node.is_connected(&self.store) && !self.is_unborn;
+        // N7: a leader writes the record itself.
+        let with_record = node.standing() != Standing::Leader;
+        self.probing.begins(now, is_whole).then_some(StoreWork::Probe { with_record })
     }
 
     pub(super) fn handle(&mut self, node: &mut Node, result: StoreResult) {
@@ -119,13 +147,24 @@ impl Seat {
                     // Its last read may have left before a reload, with the old keys.
                     proxy.read_within(Span::ZERO, now);
                 }
-                self.trial.ended(now, result.in_time_for(&node.state().timing));
+                let result = result.in_time_for(&node.state().timing);
+                if matches!(result, TrialResult::MayWrite(_)) {
+                    self.probing.ask();
+                }
+                self.trial.ended(now, result);
+            }
+            StoreResult::Probed(result, verdict) => {
+                self.probing.ended(now, result);
+                if let Some(verdict) = verdict {
+                    self.fitness.checked(now, Ok(verdict));
+                }
             }
             StoreResult::Checked(result) => {
                 match &result {
                     Ok(verdict) if verdict.unfit.is_none() => {
                         info!("{} has passed its check", self.store);
                         self.trial.repeat_later(now);
+                        self.probing.ask();
                     }
                     Err(why) if self.fitness.is_good() => warn!(
                         message_id = journal::STORE_CHECK_WEAK,
@@ -160,7 +199,7 @@ impl Seat {
     }
 
     /// Logs that a check begins, unless it is a repetition.
-    pub(super) fn log_first_check(&self) {
+    fn log_first_check(&self) {
         if self.fitness.checked_s().is_none() && self.fitness.trouble().is_none() {
             info!("checking {}: it has no vote for this server until that has ended", self.store);
         }
@@ -204,7 +243,7 @@ impl Seat {
         let mut view = self.proxy.as_ref().map_or_else(StoreView::default, |proxy| proxy.view(now));
         let unknown = || self.fitness.trouble().map(str::to_owned);
         // A leader that uses the record writes it all the time.
-        let refused = self.trial.trouble().or_else(|| self.expired());
+        let refused = self.trial.trouble().or(self.probing.trouble()).or_else(|| self.expired());
         let refused = refused.filter(|_| !view.leads_by_it).map(str::to_owned);
         let cannot_write = refused.is_some();
         let of_proxy = view.trouble.map(|why| self.no_address.clone().unwrap_or(why));

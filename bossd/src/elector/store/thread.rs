@@ -6,6 +6,8 @@ use std::path::PathBuf;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use ::store::check::Unfit;
+use ::store::probe::{ProbeResult, probe};
 use ::store::{Client, Credentials, Expiry, Failure, Object, Place, Store, Swap};
 use election::{ClusterState, StoreAnswer, StoreOrder, StoreRequest, Tag};
 use tokio::sync::mpsc::{self, UnboundedReceiver, UnboundedSender};
@@ -49,6 +51,8 @@ pub(super) enum StoreWork {
     Check,
     /// Find out whether this server may write.
     TryWrite,
+    /// Find out whether the store still keeps conditions, and whether this server may write the record.
+    Probe { with_record: bool },
     /// Carry out a request of the proxy. `state` is that of the node.
     Ask { request: StoreRequest, state: Arc<ClusterState> },
 }
@@ -106,6 +110,8 @@ pub(super) enum StoreResult {
     /// The end of a check.
     Checked(Result<FitnessResult, NoVerdict>),
     Tried(TrialResult),
+    /// With a verdict if the store has failed.
+    Probed(ProbeResult, Option<FitnessResult>),
 }
 
 /// What a request has shown of the writer of the object. The election does not need this.
@@ -208,6 +214,7 @@ impl OpenRecord {
                 (Ok(object), Ok(record)) => try_write(&object, record).await,
                 _ => TrialResult::CannotRead,
             }),
+            StoreWork::Probe { with_record } => self.probe(with_record, helpers).await,
             StoreWork::Ask { request: StoreRequest { id, order }, state } => {
                 let (answer, origin) = self.ask(order, &state).await;
                 StoreResult::Answer(id, answer, origin)
@@ -259,19 +266,35 @@ impl OpenRecord {
         if !matches!(verdict, Err(NoVerdict::Unreachable(_))) {
             spawn_local(memory::shrink_heap());
         }
-        let verdict = verdict?;
-        let (directory, kept) = (helpers.directory.clone(), verdict.clone());
-        let written = spawn_blocking(move || {
-            if let Err(error) = fitness::keep(&directory, &kept) {
-                info!("the next start will not know of this check of the store: {FILE}: {error}");
-            }
-        });
-        // A store that has failed loses its vote at once, also if the disk hangs.
-        if verdict.unfit.is_none() {
-            let _ = written.await;
-        }
-        Ok(verdict)
+        Ok(keep(verdict?, helpers).await)
     }
+
+    async fn probe(&self, with_record: bool, helpers: &Helpers) -> StoreResult {
+        let result = match (self.beside(helpers), &self.object) {
+            (Ok(object), Ok(record)) => probe(&object, with_record.then_some(record)).await,
+            _ => ProbeResult::Unclear,
+        };
+        if result != ProbeResult::IgnoresCondition {
+            return StoreResult::Probed(result, None);
+        }
+        let verdict = FitnessResult::new(&self.access.text.place, Err(Unfit::IgnoresCondition));
+        StoreResult::Probed(result, Some(keep(verdict, helpers).await))
+    }
+}
+
+/// Keeps a verdict for the next start, and returns it.
+async fn keep(verdict: FitnessResult, helpers: &Helpers) -> FitnessResult {
+    let (directory, kept) = (helpers.directory.clone(), verdict.clone());
+    let written = spawn_blocking(move || {
+        if let Err(error) = fitness::keep(&directory, &kept) {
+            info!("the next start will not know of this check of the store: {FILE}: {error}");
+        }
+    });
+    // A store that has failed loses its vote at once, also if the disk hangs.
+    if verdict.unfit.is_none() {
+        let _ = written.await;
+    }
+    verdict
 }
 
 /// Carries out a request of the proxy.
@@ -368,6 +391,13 @@ impl StoreObject {
 }
 
 impl Store for StoreObject {
+    fn unused_tag(&self) -> Option<&'static str> {
+        match self {
+            Self::Remote(remote) => remote.unused_tag(),
+            Self::Program(program) => program.unused_tag(),
+        }
+    }
+
     async fn revives(&self) -> Result<bool, Failure> {
         match self {
             Self::Remote(remote) => remote.revives().await,

@@ -4,7 +4,8 @@
 
 use std::time::Duration;
 
-use ::store::check::{REFUSES_CONDITION, padded};
+use ::store::check::{REFUSES_CONDITION, Unfit, padded};
+use ::store::probe::{ProbeResult, probe};
 use ::store::{Failure, Store, Swap};
 use election::{Moment, Span, Timing};
 use tokio::time::{Instant, timeout_at};
@@ -14,13 +15,15 @@ use crate::elector::view::store_status::too_slow;
 
 /// The pause after a trial that has failed. It doubles, up to the longest.
 const FIRST_PAUSE: Span = Span::from_secs(5);
-const LONGEST_PAUSE: Span = Span::from_secs(12);
+pub(super) const LONGEST_PAUSE: Span = Span::from_secs(12);
 /// The pause after a trial that has succeeded. The permissions of a store can change at any time.
 const AFTER_SUCCESS: Span = Span::from_secs(3600);
 /// The proxy forgets a failed write after a minute. A failover is over long before this.
 const AFTER_FAILED_WRITE: Span = Span::from_secs(30);
 /// The checks of a reload have four seconds.
 pub(super) const FOR_NEW_FILES: Duration = Duration::from_secs(3);
+const NOT_READ_BACK: &str = "the store confirms it, but a read still shows the former content. Is there a \
+    cache or a copy in between? Use the address of the store itself";
 
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum TrialResult {
@@ -53,9 +56,13 @@ pub(super) async fn try_write(object: &impl Store, record: &impl Store) -> Trial
     let written =
         object.swap(found.as_ref().map(|it| it.tag.as_str()), &padded(text.as_bytes())).await;
     let took = begun.elapsed(clock::now());
+    let is_as_before = async || object.read().await.is_ok_and(|now| now == found);
     match written {
+        Ok(Swap::Done(_)) if is_as_before().await => {
+            TrialResult::CannotWrite(Failure::Refused(NOT_READ_BACK.to_owned()))
+        }
         Ok(Swap::Done(_)) => TrialResult::MayWrite(took),
-        Ok(Swap::Changed) if object.read().await.is_ok_and(|now| now == found) => {
+        Ok(Swap::Changed) if is_as_before().await => {
             TrialResult::CannotWrite(Failure::Refused(REFUSES_CONDITION.to_owned()))
         }
         // A write of an earlier trial may have landed late.
@@ -66,9 +73,9 @@ pub(super) async fn try_write(object: &impl Store, record: &impl Store) -> Trial
 
 /// Returns why new files could cost this server the vote of the `record`. `object` is beside it. If the
 /// `time` is only enough for the read, that counts, so that a slow store can get new credentials too.
-pub(super) async fn try_files(
-    object: &impl Store,
-    record: &impl Store,
+pub(super) async fn try_files<S: Store>(
+    object: &S,
+    record: &S,
     time: Duration,
 ) -> Result<(), String> {
     let end = Instant::now() + time;
@@ -77,7 +84,12 @@ pub(super) async fn try_files(
     match timeout_at(end, try_write(object, record)).await {
         Ok(TrialResult::CannotWrite(why)) => Err(format!("a write fails: {why}")),
         Ok(TrialResult::CannotRead) => Err("no write could be tried: try again".to_owned()),
-        Ok(TrialResult::MayWrite(_)) | Err(_) => Ok(()),
+        Ok(TrialResult::MayWrite(_)) => match timeout_at(end, probe(object, Some(record))).await {
+            Ok(ProbeResult::Forbidden(why)) => Err(why),
+            Ok(ProbeResult::IgnoresCondition) => Err(Unfit::IgnoresCondition.to_string()),
+            Ok(ProbeResult::Passed | ProbeResult::Unclear) | Err(_) => Ok(()),
+        },
+        Err(_) => Ok(()),
     }
 }
 

@@ -5,7 +5,7 @@ use std::fs;
 
 use control::model::Status;
 use harness::certificate::issue_between;
-use harness::store::{Mood, RECORD_READER, StoreServer, TIE};
+use harness::store::{CHECK_WRITER, Mood, RECORD_READER, StoreServer, TIE};
 use harness::{Bed, until};
 
 use crate::hooks_under_fire::ctl;
@@ -40,6 +40,63 @@ fn credentials_that_would_prevent_a_failover_are_noticed_at_once() {
     all_say(&mut bed, "that it cannot even try a write", has_alarm);
 }
 
+fn with_check_writer_keys(bed: &Bed) {
+    with_credentials(
+        bed,
+        &format!("aws_access_key_id = {CHECK_WRITER}\naws_secret_access_key = x\n"),
+    );
+}
+
+fn gives_reason(status: &Status, text: &str) -> bool {
+    status.posture.reasons.iter().any(|reason| reason.contains(text))
+}
+
+/// Runs `bossd --check-store` for a server.
+fn check_store(bed: &Bed, index: usize) -> std::process::Output {
+    let mut command = std::process::Command::new(harness::bossd());
+    command.arg("--check-store").arg(bed.node(index).config()).output().expect("it runs")
+}
+
+#[test]
+fn a_follower_notices_that_it_may_write_everything_but_the_record() {
+    let (_store, mut bed, boss) = start();
+    let (follower, why) = (1 - boss.index, "but not the record itself");
+    with_check_writer_keys(&bed);
+    assert!(reload(&bed, follower).taken);
+    all_say(&mut bed, "the reason", |status| gives_reason(status, why));
+    let output = check_store(&bed, follower);
+    assert!(
+        !output.status.success() && String::from_utf8_lossy(&output.stderr).contains(why),
+        "{output:?}"
+    );
+    restart(&mut bed, follower);
+    all_say(&mut bed, "the same after a restart", |status| gives_reason(status, why));
+    with_s3_keys(&bed);
+    assert!(reload(&bed, follower).taken);
+    all_say(&mut bed, "that it may write again", |status| !gives_reason(status, why));
+}
+
+#[test]
+fn a_store_that_breaks_after_its_check_is_noticed_before_the_next_one() {
+    let (store, mut bed, boss) = start();
+    let follower = 1 - boss.index;
+    let file = bed.node(follower).dir.join("state/store.json");
+    until("the result of the first check", || fs::read(&file).ok());
+    store.set(Mood::Forgets);
+    assert!(reload(&bed, follower).taken);
+    bed.logged(follower, "a read still shows the former content");
+    until("the first probe", || (store.count("PROBE web") > 0).then_some(()));
+    let probes = store.count("PROBE web");
+    store.set(Mood::IgnoresConditions);
+    assert!(reload(&bed, follower).taken);
+    bed.logged(follower, "tie cannot be a witness: this store ignores If-Match");
+    all_say(&mut bed, "the reason", |status| gives_reason(status, "ignores If-Match"));
+    assert_eq!(store.count("PROBE web"), probes, "such a store would destroy the record");
+    until("a verdict for the next start", || {
+        fs::read_to_string(&file).ok().filter(|it| it.contains("If-Match"))
+    });
+}
+
 #[test]
 fn a_boss_that_acts_alone_refuses_a_reload_with_credentials_that_would_stop_it() {
     let (store, mut bed, first) = start();
@@ -62,6 +119,8 @@ fn a_boss_that_acts_alone_refuses_a_reload_with_credentials_that_would_stop_it()
     is_refused(&bed, "another kind of store");
     with_reader_keys(&bed);
     is_refused(&bed, "a write fails: the store refuses the credentials");
+    with_check_writer_keys(&bed);
+    is_refused(&bed, "but not the record itself");
     until("the warning", || warns(&bed).then_some(()));
     // Its promise is renewed with the former keys.
     let before = store.count("PUT web");
@@ -120,9 +179,7 @@ fn a_store_that_would_bring_back_a_deleted_record_fails_each_check() {
     // The second check finds the object of the first, and the third finds what the second has brought back.
     for (mood, fails) in [(Mood::Good, false), (Mood::Revives, true), (Mood::Revives, true)] {
         store.set(mood);
-        let mut command = std::process::Command::new(harness::bossd());
-        let output =
-            command.arg("--check-store").arg(bed.node(0).config()).output().expect("it runs");
+        let output = check_store(&bed, 0);
         let says_why = String::from_utf8_lossy(&output.stderr).contains(why);
         assert_eq!((says_why, output.status.success()), (fails, !fails), "{output:?}");
     }
@@ -237,8 +294,7 @@ fn the_check_of_a_new_cluster_refuses_the_record_of_another_one_with_the_same_na
     let (store, _in_use, _) = start();
     let new = prepare(&store.address("web"));
     with_s3_keys(&new);
-    let mut command = std::process::Command::new(harness::bossd());
-    let output = command.arg("--check-store").arg(new.node(0).config()).output().expect("it runs");
+    let output = check_store(&new, 0);
     let said = String::from_utf8_lossy(&output.stderr);
     assert!(!output.status.success() && said.contains("record of another cluster"), "{output:?}");
 }

@@ -12,6 +12,7 @@ use bossctl::ca;
 use bossctl::playground::ports::reserve;
 use harness::store::TIE;
 use harness::{Bed, Seen, bossctl, bossd, http, programs, until};
+use store::probe::{ProbeResult, probe};
 use store::{Authorities, Client, Credentials, Failure, Kind, Object, Place, Store, Swap};
 use tempfile::TempDir;
 
@@ -147,6 +148,21 @@ fn run<T>(work: impl Future<Output = T>) -> T {
     runtime.expect("a runtime").block_on(work)
 }
 
+/// Probes a record that exists. That must not change it.
+fn probed(place: &Place, credentials: &str) -> ProbeResult {
+    let [beside, record] = [place.beside(".check-a"), place.clone()].map(|place| {
+        let credentials = Credentials::parse(credentials, place.kind()).expect("valid");
+        Client::new(place, Some(credentials), &Authorities::default()).expect("a client")
+    });
+    run(async {
+        beside.swap(None, b"text").await.expect("it exists now");
+        let before = record.read().await.expect("an answer").expect("a record");
+        let result = probe(&beside, Some(&record)).await;
+        assert_eq!(record.read().await, Ok(Some(before)));
+        result
+    })
+}
+
 #[test]
 fn a_record_can_be_in_etcd() {
     let Some((etcd, address)) = start_etcd(&[]) else { return };
@@ -200,6 +216,18 @@ fn an_etcd_with_users_names_what_the_credentials_lack() {
         ("user/add", r#"{"name": "guest", "password": "secret"}"#),
         ("role/add", r#"{"name": "root"}"#),
         ("user/grant", r#"{"user": "root", "role": "root"}"#),
+        ("user/add", r#"{"name": "checker", "password": "secret"}"#),
+        ("role/add", r#"{"name": "checker"}"#),
+        // It may write boss/web.check-a, and read from a to z.
+        (
+            "role/grant",
+            r#"{"name": "checker", "perm": {"permType": "WRITE", "key": "Ym9zcy93ZWIuY2hlY2stYQ=="}}"#,
+        ),
+        (
+            "role/grant",
+            r#"{"name": "checker", "perm": {"permType": "READ", "key": "YQ==", "range_end": "eg=="}}"#,
+        ),
+        ("user/grant", r#"{"user": "checker", "role": "checker"}"#),
         ("enable", "{}"),
     ] {
         let answer = http::post(
@@ -230,6 +258,9 @@ fn an_etcd_with_users_names_what_the_credentials_lack() {
         );
     }
     assert!(matches!(write(Some("user = root\npassword = secret")), Ok(Swap::Done(_))));
+    assert_eq!(probed(&place, "user = root\npassword = secret"), ProbeResult::Passed);
+    let result = probed(&place, "user = checker\npassword = secret");
+    assert!(matches!(result, ProbeResult::Forbidden(_)), "{result:?}");
 }
 
 #[test]
@@ -264,6 +295,7 @@ fn a_record_can_be_in_azure() {
     let credentials = format!("account-key = {KEY}\n");
     keeps_its_word(azurite.path(), &address, Some(&credentials));
     serves_a_failover(&address, Some(&credentials));
+    assert_eq!(probed(&Place::parse(&address).expect("valid"), &credentials), ProbeResult::Passed);
 }
 
 /// A running PostgreSQL, and the program for it that is an example of the manual.
@@ -411,8 +443,9 @@ fn the_client_speaks_s3_with_moto() {
 
     let place = Place::parse(&format!("s3:http://{address}/witness/web")).expect("an address");
     let keys = "aws_access_key_id = boss\naws_secret_access_key = secret\n";
-    let keys = Credentials::parse(keys, Kind::S3).expect("credentials");
-    let client = Client::new(place, Some(keys), &Authorities::default()).expect("a client");
+    let parsed = Credentials::parse(keys, Kind::S3).expect("credentials");
+    let client =
+        Client::new(place.clone(), Some(parsed), &Authorities::default()).expect("a client");
     run(async {
         let tag = |swap: Result<Swap, Failure>| match swap {
             Ok(Swap::Done(tag)) => tag,
@@ -426,4 +459,5 @@ fn the_client_speaks_s3_with_moto() {
         let object = Object { tag: second, bytes: b"three".to_vec() };
         assert_eq!(client.read().await, Ok(Some(object)));
     });
+    assert_eq!(probed(&place, keys), ProbeResult::Passed);
 }
