@@ -37,7 +37,11 @@ enum Length {
 
 impl Connection {
     pub(crate) async fn open(address: SocketAddr, tls: Option<&Tls>) -> io::Result<Self> {
-        let stream = tcp::connect_soon(address).await?;
+        tcp::first_of_two(|| Self::open_once(address, tls)).await
+    }
+
+    async fn open_once(address: SocketAddr, tls: Option<&Tls>) -> io::Result<Self> {
+        let stream = tcp::connect(address).await?;
         let stream: Box<dyn Stream> = match tls {
             None => Box::new(stream),
             Some(tls) => Box::new(tls.connector.connect(tls.name.clone(), stream).await?),

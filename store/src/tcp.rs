@@ -13,7 +13,8 @@ use tokio::time::timeout;
 /// With its header, such a segment is as large as a packet of QUIC between the members. Many tunnels drop
 /// larger ones without a message, and TCP does not recover from that.
 const SEGMENT: u32 = 1_188;
-/// The kernel repeats a lost first packet only after a second, which is most of a lease.
+/// The kernel repeats a lost first packet only after a second, which is most of a lease. A handshake that
+/// stalls takes even longer.
 const UNANSWERED: Duration = Duration::from_millis(250);
 
 /// Opens a connection that has small packets in both directions, and sends each write at once.
@@ -25,12 +26,8 @@ pub async fn connect(address: SocketAddr) -> io::Result<TcpStream> {
     socket.connect(address).await
 }
 
-/// Like [`connect`], with a second attempt beside one that has no answer.
-pub(crate) async fn connect_soon(address: SocketAddr) -> io::Result<TcpStream> {
-    first_of_two(|| connect(address)).await
-}
-
-async fn first_of_two<T, F: Future<Output = io::Result<T>>>(
+/// Makes an attempt to connect, and a second one beside it if it has no answer.
+pub(crate) async fn first_of_two<T, F: Future<Output = io::Result<T>>>(
     mut attempt: impl FnMut() -> F,
 ) -> io::Result<T> {
     let mut first = pin!(attempt());

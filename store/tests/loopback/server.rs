@@ -29,6 +29,8 @@ pub(crate) struct State {
     /// The heads of all requests.
     pub(crate) requests: Vec<String>,
     pub(crate) connections: usize,
+    /// So many of the next connections get no answer at all.
+    pub(crate) stalls: usize,
 }
 
 #[derive(Clone)]
@@ -51,10 +53,16 @@ impl Server {
         let state = Arc::new(Mutex::new(State::default()));
         let shared = Arc::clone(&state);
         thread::spawn(move || {
+            let mut stalled = Vec::new();
             for stream in listener.incoming() {
                 let stream = stream.expect("a connection");
                 let (state, tls) = (Arc::clone(&shared), tls.clone());
                 lock(&state).connections += 1;
+                if lock(&state).stalls > 0 {
+                    lock(&state).stalls -= 1;
+                    stalled.push(stream);
+                    continue;
+                }
                 thread::spawn(move || match tls {
                     None => serve(stream, &state),
                     Some(tls) => {

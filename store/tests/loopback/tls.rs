@@ -11,7 +11,7 @@ use rustls::{RootCertStore, ServerConfig, SupportedProtocolVersion};
 use rustls_pki_types::PrivateKeyDer;
 use store::{Authorities, Client, Credentials, Failure, Kind, Place, Store};
 
-use crate::server::{CREDENTIALS, Server, answer};
+use crate::server::{CREDENTIALS, Fault, Server, answer};
 
 /// Returns a server for the name `store.example`, and its certificate.
 fn start() -> (Server, String) {
@@ -186,4 +186,14 @@ async fn an_address_with_the_wrong_scheme_names_the_other_one() {
         let Err(Failure::Unknown(why)) = client.read().await else { panic!("it cannot be read") };
         assert!(why.contains(&format!("the address needs {hint}")), "{why}");
     }
+}
+
+#[tokio::test]
+async fn a_forgotten_connection_and_a_handshake_that_stalls_do_not_fail_a_request() {
+    let (server, certificate) = start();
+    let client = client(&server, &certificate).unwrap();
+    client.swap(None, b"text").await.unwrap();
+    server.state().faults.push_back(Fault::Drops);
+    server.state().stalls = 1;
+    assert_eq!(client.read().await.unwrap().unwrap().bytes, b"text");
 }
