@@ -41,6 +41,8 @@ pub const REFUSES_CONDITION: &str = "it refuses a write for its condition, altho
 pub struct Figures {
     pub typical: Duration,
     pub longest: Duration,
+    /// How long the first read took, with its connection and a login. Most failovers need those too.
+    pub first: Duration,
     /// How many writers of a race got a clear answer, on average. The others may not have taken part.
     pub racers: usize,
 }
@@ -125,7 +127,14 @@ impl Unfit {
 /// second. Must be called in a [`LocalSet`](tokio::task::LocalSet).
 pub async fn check<S: Store + 'static>(store: Rc<S>) -> Result<Figures, Unfit> {
     let mut check = Check { store, texts: Texts::new(), times: Vec::new(), racers: Vec::new() };
-    let first = check.begin().await?;
+    let started = Instant::now();
+    let found =
+        first_read(&*check.store).await.map_err(|why| Unfit::Unreachable(why.to_string()))?;
+    let first_took = started.elapsed();
+    let first = match found {
+        Some(object) => object.tag,
+        None => check.write(None).await?.tag,
+    };
     check.must_refuse(None).await?;
     let tag = check.write_often(first.clone()).await?;
     check.must_refuse(Some(&first)).await?;
@@ -135,7 +144,7 @@ pub async fn check<S: Store + 'static>(store: Rc<S>) -> Result<Figures, Unfit> {
         return Err(Unfit::RevivesDeleted);
     }
     check.race_often(tag).await?;
-    revives.map(|_| check.figures()).map_err(no_answer)
+    revives.map(|_| check.figures(first_took)).map_err(no_answer)
 }
 
 /// Makes a text longer than a packet, but not than the smallest record. Some stores and some
@@ -210,14 +219,6 @@ impl RaceWatch {
 }
 
 impl<S: Store + 'static> Check<S> {
-    /// Returns the tag of the object, which is created if it is missing.
-    async fn begin(&mut self) -> Result<String, Unfit> {
-        match first_read(&*self.store).await.map_err(|why| Unfit::Unreachable(why.to_string()))? {
-            Some(object) => Ok(object.tag),
-            None => self.write(None).await.map(|object| object.tag),
-        }
-    }
-
     /// Writes several times, each time with the tag of the write before, and reads each text again.
     async fn write_often(&mut self, mut tag: String) -> Result<String, Unfit> {
         for _ in 0..WRITES {
@@ -355,11 +356,11 @@ impl<S: Store + 'static> Check<S> {
         judge(tag, &texts, &results, after?)
     }
 
-    fn figures(mut self) -> Figures {
+    fn figures(mut self, first: Duration) -> Figures {
         self.times.sort_unstable();
         let longest = self.times.last().copied().unwrap_or_default();
         let racers = self.racers.iter().sum::<usize>().div_ceil(self.racers.len());
-        Figures { typical: self.times[self.times.len() / 2], longest, racers }
+        Figures { typical: self.times[self.times.len() / 2], longest, first, racers }
     }
 }
 

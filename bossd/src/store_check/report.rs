@@ -19,17 +19,6 @@ impl CheckedStore {
         span(figures.typical) > self.timing.store_patience()
     }
 
-    /// Returns a warning if a request may be late when it needs a new connection. TCP and TLS each add a
-    /// round trip, which the figures lack.
-    fn too_far(&self, typical: Span) -> Option<String> {
-        let setting =
-            correction(&self.timing, typical.times(3)).filter(|_| self.place.has_tls())?;
-        Some(format!(
-            "if the store is far away, a new connection takes three times as long, and the boss may \
-             have to stop for a moment. Then set {setting} in [timing]"
-        ))
-    }
-
     pub(super) fn exit_status(&self, findings: &Findings) -> u8 {
         if self.is_too_slow(&findings.figures) { sysexits::UNFIT } else { sysexits::OK }
     }
@@ -85,14 +74,11 @@ impl CheckedStore {
         }
         let (typical, longest) = (span(figures.typical), span(figures.longest));
         line("answers", &format!("{typical} typically, {longest} at most"));
+        let first = span(figures.first);
+        line("first answer", &format!("{first}, with a new connection"));
         let profile = self.timing.profile.name();
-        match correction(&self.timing, longest) {
-            None => {
-                line("timing", &format!("profile {profile} suits it"));
-                if let Some(warning) = self.too_far(typical) {
-                    line("warning", &warning);
-                }
-            }
+        match correction(&self.timing, longest.max(first)) {
+            None => line("timing", &format!("profile {profile} suits it")),
             Some(setting) => {
                 let effect = if self.is_too_slow(figures) {
                     "bossd does not wait for these answers, so the store has no vote"
@@ -169,7 +155,7 @@ mod tests {
             (Some("run:/bin/sh old"), None, Some("the cluster uses run:/bin/sh old instead")),
         ] {
             subject.in_use = in_use.map(str::to_owned);
-            let figures = Figures { typical: time, longest: time, racers: 32 };
+            let figures = Figures { typical: time, longest: time, first: time, racers: 32 };
             let report = subject.report(&Findings { used_by: used_by.map(str::to_owned), figures });
             assert_eq!(report.contains("warning"), warning.is_some(), "{report}");
             assert!(report.contains(warning.unwrap_or_default()), "{report}");
@@ -184,7 +170,12 @@ mod tests {
             [(50, sysexits::OK, "yes:"), (1_100, sysexits::UNFIT, "only with another timing:")]
         {
             let typical = Duration::from_millis(ms);
-            let figures = Figures { typical, longest: Duration::from_millis(1_400), racers: 5 };
+            let figures = Figures {
+                typical,
+                longest: Duration::from_millis(1_400),
+                first: typical,
+                racers: 5,
+            };
             let findings = Findings { used_by: None, figures };
             let report = subject.report(&findings);
             assert!(report.contains("only 5 of 32 writers"), "{report}");
@@ -198,13 +189,12 @@ mod tests {
         let how = StoreChecking { address: Some("run:/bin/sh web".into()), ..Default::default() };
         let mut subject =
             CheckedStore::find(Path::new("/nowhere/cluster.toml"), &how).expect("valid");
-        subject.place = store::Place::parse("etcd:https://127.0.0.1/web").expect("valid");
         subject.timing = Timing::of(Profile::Pair);
-        for (ms, warns) in [(300, false), (370, true)] {
-            let time = Duration::from_millis(ms);
-            let figures = Figures { typical: time, longest: time, racers: 32 };
+        for (ms, warns) in [(900, false), (1_200, true)] {
+            let [time, first] = [50, ms].map(Duration::from_millis);
+            let figures = Figures { typical: time, longest: time, first, racers: 32 };
             let report = subject.report(&Findings { used_by: None, figures });
-            assert_eq!(report.contains("Then set lease = \"3s\""), warns, "{report}");
+            assert_eq!(report.contains("Set lease = \"3s\""), warns, "{report}");
         }
     }
 }

@@ -79,7 +79,7 @@ impl Seat {
     pub(super) fn request(&mut self) -> Option<StoreRequest> {
         let request = self.proxy.as_mut()?.request()?;
         self.signature.sent(request.id);
-        self.setbacks.sent(clock::now());
+        self.setbacks.sent(clock::now(), request.id);
         self.rival.sent(clock::now(), request.id);
         if matches!(request.order, StoreOrder::Swap { .. }) {
             self.last_write = Some(request.id);
@@ -129,7 +129,7 @@ impl Seat {
                 if self.last_write == Some(id) && matches!(answer, StoreAnswer::Failed { .. }) {
                     self.trial.repeat_soon(now);
                 }
-                self.setbacks.answered(now, &answer);
+                self.setbacks.answered(now, id, &answer);
                 self.look_at(node, &answer);
                 if let Some(proxy) = &mut self.proxy {
                     proxy.handle_answer(now, node, id, answer);
@@ -241,6 +241,7 @@ impl Seat {
     /// Returns what the status shows. `trouble` is what an operator has to correct first.
     pub(super) fn report(&mut self, now: Moment, trouble: Option<String>) -> StoreFacts {
         let mut view = self.proxy.as_ref().map_or_else(StoreView::default, |proxy| proxy.view(now));
+        view.longest = view.longest.max(self.setbacks.longest());
         let unknown = || self.fitness.trouble().map(str::to_owned);
         // A leader that uses the record writes it all the time.
         let refused = self.trial.trouble().or(self.probing.trouble()).or_else(|| self.expired());

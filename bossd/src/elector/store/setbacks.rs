@@ -1,35 +1,59 @@
 //! Remembers how the latest requests to the store went. A trouble that is too short for the log can still end
 //! a lease, and then the log has to name it.
 
+use std::collections::VecDeque;
+
 use election::{Moment, Span, StoreAnswer};
+
+/// The proxy gives up one request a second at most, and each ends within a few.
+const MOST_OPEN: usize = 16;
 
 #[derive(Default)]
 pub(super) struct Setbacks {
-    /// When the first request since the last answer left.
-    waits_since: Option<Moment>,
+    /// The requests without an answer, with the time when they left. The oldest is first.
+    open: VecDeque<(u64, Moment)>,
     failure: Option<(Moment, String)>,
+    /// When the last good answer came, and how long it took.
+    success: Option<(Moment, Span)>,
+    longest: Span,
 }
 
 impl Setbacks {
-    pub(super) fn sent(&mut self, now: Moment) {
-        self.waits_since.get_or_insert(now);
+    pub(super) fn sent(&mut self, now: Moment, id: u64) {
+        if self.open.len() == MOST_OPEN {
+            self.open.pop_front();
+        }
+        self.open.push_back((id, now));
     }
 
-    pub(super) fn answered(&mut self, now: Moment, answer: &StoreAnswer) {
-        self.waits_since = None;
+    pub(super) fn answered(&mut self, now: Moment, id: u64, answer: &StoreAnswer) {
+        let place = self.open.iter().position(|(open, _)| *open == id);
+        let Some((_, sent)) = place.and_then(|place| self.open.remove(place)) else { return };
         if let StoreAnswer::Failed { why } = answer {
             self.failure = Some((now, why.clone()));
+        } else {
+            self.success = Some((now, sent.elapsed(now)));
+            self.longest = self.longest.max(sent.elapsed(now));
         }
+    }
+
+    /// Returns how long the slowest answer took. The proxy does not count those that it has given up.
+    pub(super) fn longest(&self) -> Span {
+        self.longest
     }
 
     /// Returns what went wrong during a `lease` that ends now.
     pub(super) fn during(&self, lease: Span, now: Moment) -> Option<String> {
-        let failure = self.failure.as_ref().filter(|(at, _)| at.elapsed(now) < lease);
-        let waited = self.waits_since.map(|since| since.elapsed(now));
-        failure.map(|(_, why)| why.clone()).or_else(|| {
-            let waited = waited.filter(|waited| *waited > lease.part(4))?;
-            Some(format!("no answer for {} ms", waited.as_millis()))
-        })
+        let is_recent = |at: &Moment| at.elapsed(now) < lease;
+        let is_long = |time: &Span| *time > lease.part(4);
+        if let Some((_, why)) = self.failure.as_ref().filter(|(at, _)| is_recent(at)) {
+            return Some(why.clone());
+        }
+        if let Some(waited) = self.open.front().map(|(_, sent)| sent.elapsed(now)).filter(is_long) {
+            return Some(format!("no answer for {} ms", waited.as_millis()));
+        }
+        let (_, took) = self.success.filter(|(at, took)| is_recent(at) && is_long(took))?;
+        Some(format!("its last answer took {} ms", took.as_millis()))
     }
 }
 
@@ -37,17 +61,34 @@ impl Setbacks {
 mod tests {
     use super::*;
 
+    fn at(millis: u64) -> Moment {
+        Moment::default().plus(Span::from_millis(millis))
+    }
+
     #[test]
     fn only_a_recent_failure_or_a_long_wait_explains_the_end_of_a_lease() {
-        let at = |millis| Moment::default().plus(Span::from_millis(millis));
         let (mut setbacks, lease) = (Setbacks::default(), Span::from_secs(1));
-        setbacks.sent(at(0));
+        setbacks.sent(at(0), 1);
         assert_eq!(setbacks.during(lease, at(100)), None);
-        setbacks.sent(at(500));
+        setbacks.sent(at(500), 2);
         assert_eq!(setbacks.during(lease, at(600)).as_deref(), Some("no answer for 600 ms"));
-        setbacks.answered(at(700), &StoreAnswer::Failed { why: "503".to_owned() });
-        setbacks.answered(at(800), &StoreAnswer::Missing);
+        setbacks.answered(at(700), 1, &StoreAnswer::Failed { why: "503".to_owned() });
+        setbacks.answered(at(800), 2, &StoreAnswer::Missing);
         assert_eq!(setbacks.during(lease, at(900)).as_deref(), Some("503"));
+        assert_eq!(
+            setbacks.during(lease, at(1_750)).as_deref(),
+            Some("its last answer took 300 ms")
+        );
         assert_eq!(setbacks.during(lease, at(1_800)), None);
+    }
+
+    #[test]
+    fn an_answer_that_was_given_up_counts_as_the_longest() {
+        let mut setbacks = Setbacks::default();
+        setbacks.sent(at(0), 1);
+        setbacks.sent(at(1_000), 2);
+        setbacks.answered(at(1_050), 2, &StoreAnswer::Missing);
+        setbacks.answered(at(1_300), 1, &StoreAnswer::Missing);
+        assert_eq!(setbacks.longest(), Span::from_millis(1_300));
     }
 }
