@@ -155,7 +155,7 @@ pub(super) fn hidden_boss(status: &Status) -> Option<String> {
     let is_hidden = status.member(to).is_some_and(|it| !it.connected && it.name != *node);
     let whole = Span::from_millis(promise.renewed_ms.saturating_add(promise.left_ms));
     let is_out = status.member(node).is_none_or(|me| me.drained.is_some() || !me.votes_now());
-    let then = if is_out {
+    let then = if is_out || status.paused.is_some() {
         format!("{node} cannot take over; `bossctl explain` says why")
     } else {
         format!("{node} can take over {whole} after {to} has renewed it for the last time")
@@ -259,6 +259,9 @@ mod tests {
             "{told}"
         );
         assert_eq!(judge(&status).level, Unsafe);
+        let paused =
+            Status { paused: serde_json::from_str("{}").expect("a pause"), ..status.clone() };
+        assert!(reasons(&paused).contains("beta cannot take over"), "{}", reasons(&paused));
         status.members[1].vote_lost = Some("its state directory is new".to_owned());
         assert!(reasons(&status).contains("beta cannot take over"), "{}", reasons(&status));
         status.members[0].connected = true;
