@@ -60,7 +60,9 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.member }} of the cluster {{ $labels.cluster }} is lost'
-          description: No other member is connected to it. See whether the server and its bossd run.
+          description: >-
+            No other member is connected to it. See whether the server and its bossd run, and check
+            the network. For a store, `bossctl status` shows the cause.
           runbook: 'man boss-runbook, A member is lost'
 
       - alert: BossMembersLost

@@ -174,8 +174,8 @@ fn parse<T: DeserializeOwned>(response: &Response) -> Result<T, Failure> {
     }
     if message.contains("authentication is not enabled") {
         return Err(Failure::Refused(
-            "etcd has no users: remove store.key or the setting [store] credentials and reload, or \
-             enable authentication there"
+            "etcd has authentication switched off: remove store.key or the setting [store] \
+             credentials and reload, or enable authentication there"
                 .to_owned(),
         ));
     }
