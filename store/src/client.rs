@@ -12,7 +12,7 @@ use tokio::time::{Instant, timeout};
 use crate::clock::StoreClock;
 use crate::connection::Connection;
 use crate::credentials::Credentials;
-use crate::etcd::Etcd;
+use crate::etcd::{Etcd, NEEDS_USER};
 use crate::message::{Request, Response};
 use crate::place::Place;
 use crate::pool::{KEEP, Pool, lock};
@@ -34,8 +34,8 @@ pub struct Client {
     protocol: Protocol,
     pool: Pool,
     clock: StoreClock,
-    /// What etcd gave for a name and a password, and when.
-    token: Mutex<Option<(Instant, String)>>,
+    /// What etcd gave for a name and a password, and when. It gives nothing while authentication is off.
+    token: Mutex<Option<(Instant, Option<String>)>>,
 }
 
 /// The results of a request that was sent once or more.
@@ -162,11 +162,11 @@ impl Client {
         if let Some((since, token)) = known
             && since.elapsed() < KEEP
         {
-            return Ok(Some(token));
+            return Ok(token);
         }
         let token = self.fetch(&login, Etcd::token).await?;
         *lock(&self.token) = Some((Instant::now(), token.clone()));
-        Ok(Some(token))
+        Ok(token)
     }
 
     async fn in_time<T>(
@@ -184,7 +184,13 @@ impl Client {
             // It may be the reason.
             *lock(&self.token) = None;
         }
-        result
+        match result {
+            // The next request logs in.
+            Err(Failure::Refused(why)) if why == NEEDS_USER && self.protocol.login().is_some() => {
+                Err(Failure::Unknown("etcd has switched authentication on".to_owned()))
+            }
+            result => result,
+        }
     }
 }
 

@@ -17,6 +17,10 @@ mod tests;
 
 /// The longest message of etcd that is shown.
 const MOST_MESSAGE: usize = 200;
+/// The refusal of a request without a token.
+pub(crate) const NEEDS_USER: &str = "etcd asks for credentials: [store] credentials (or --credentials \
+    of a check) needs a file with `user = ...` and `password = ...` of a user that etcd knows. The \
+    default is store.key next to cluster.toml";
 
 pub(crate) struct Etcd {
     place: Place,
@@ -86,8 +90,12 @@ impl Etcd {
         ))
     }
 
-    pub(crate) fn token(response: &Response) -> Result<String, Failure> {
-        parse(response).map(|Login { token }| token)
+    /// Returns `None` if etcd has authentication switched off.
+    pub(crate) fn token(response: &Response) -> Result<Option<String>, Failure> {
+        if message(response).contains("authentication is not enabled") {
+            return Ok(None);
+        }
+        parse(response).map(|Login { token }| Some(token))
     }
 
     pub(crate) fn read(&self, token: Option<&str>) -> Request {
@@ -159,8 +167,7 @@ fn parse<T: DeserializeOwned>(response: &Response) -> Result<T, Failure> {
                 .to_owned(),
         ));
     }
-    let message = serde_json::from_slice(&response.body)
-        .map_or_else(|_| String::new(), |Trouble { message }| message);
+    let message = message(response);
     if message.contains("invalid auth token") {
         return Err(Failure::Unknown("etcd has forgotten the token of this user".to_owned()));
     }
@@ -169,13 +176,6 @@ fn parse<T: DeserializeOwned>(response: &Response) -> Result<T, Failure> {
         return Err(Failure::Unknown(
             "etcd is full: run `compact`, `defrag` and `alarm disarm` of etcdctl, and start etcd \
              with --auto-compaction-retention=1h"
-                .to_owned(),
-        ));
-    }
-    if message.contains("authentication is not enabled") {
-        return Err(Failure::Refused(
-            "etcd has authentication switched off: remove store.key or the setting [store] \
-             credentials and reload, or enable authentication there"
                 .to_owned(),
         ));
     }
@@ -193,14 +193,14 @@ fn parse<T: DeserializeOwned>(response: &Response) -> Result<T, Failure> {
         )));
     }
     if message.contains("user name is empty") {
-        return Err(Failure::Refused(
-            "etcd asks for credentials: [store] credentials (or --credentials of a check) needs a \
-             file with `user = ...` and `password = ...` of a user that etcd knows. The \
-             default is store.key next to cluster.toml"
-                .to_owned(),
-        ));
+        return Err(Failure::Refused(NEEDS_USER.to_owned()));
     }
     Err(other_failure(response, &message))
+}
+
+fn message(response: &Response) -> String {
+    serde_json::from_slice(&response.body)
+        .map_or_else(|_| String::new(), |Trouble { message }| message)
 }
 
 fn other_failure(response: &Response, message: &str) -> Failure {

@@ -88,7 +88,10 @@ fn a_user_gets_a_token_first() {
     let login = etcd(Some(user)).login().unwrap();
     assert_eq!(login.target, "/v3/auth/authenticate");
     assert_eq!(login.body, br#"{"name":"boss","password":"a\"b"}"#);
-    assert_eq!(Etcd::token(&response(200, r#"{"header":{},"token":"t.1"}"#)), Ok("t.1".to_owned()));
+    assert_eq!(
+        Etcd::token(&response(200, r#"{"header":{},"token":"t.1"}"#)),
+        Ok(Some("t.1".to_owned()))
+    );
     let refused = r#"{"error":"x","code":3,"message":"etcdserver: authentication failed, invalid user ID or password"}"#;
     assert!(matches!(Etcd::token(&response(400, refused)), Err(Failure::Refused(_))));
 }

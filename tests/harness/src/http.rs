@@ -44,7 +44,12 @@ pub fn ask(server: SocketAddr, method: &str, path: &str) -> io::Result<Answer> {
 
 /// The same with a body.
 pub fn post(server: SocketAddr, path: &str, body: &str) -> io::Result<Answer> {
-    let rest = format!("Content-Length: {}\r\n\r\n{body}", body.len());
+    post_with(server, path, "", body)
+}
+
+/// The same with more header lines, each with its end.
+pub fn post_with(server: SocketAddr, path: &str, headers: &str, body: &str) -> io::Result<Answer> {
+    let rest = format!("{headers}Content-Length: {}\r\n\r\n{body}", body.len());
     exchange(server, &format!("POST {path}"), &rest)
 }
 

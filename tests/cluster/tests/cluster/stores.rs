@@ -264,6 +264,39 @@ fn an_etcd_with_users_names_what_the_credentials_lack() {
 }
 
 #[test]
+fn a_user_works_while_etcd_switches_authentication_on_and_off() {
+    let Some((_etcd, address)) = start_etcd(&["--bcrypt-cost=4"]) else { return };
+    let place = Place::parse(&address).expect("an address");
+    let server = place.host().parse().expect("an IP address");
+    let order = |path: &str, headers: &str, body: &str| {
+        let answer = http::post_with(server, &format!("/v3/auth/{path}"), headers, body)
+            .expect("it answers");
+        assert_eq!(answer.status, 200, "{path}");
+        answer.body
+    };
+    let root = r#"{"name": "root", "password": "secret"}"#;
+    order("user/add", "", root);
+    order("role/add", "", r#"{"name": "root"}"#);
+    order("user/grant", "", r#"{"user": "root", "role": "root"}"#);
+    let user = Credentials::parse("user = root\npassword = secret", Kind::Etcd).expect("valid");
+    let client = Client::new(place, Some(user), &Authorities::default()).expect("a client");
+    // One request may fail, but not with a refusal, which would raise an alarm.
+    let read = async || match client.read().await {
+        Err(Failure::Unknown(_)) => client.read().await,
+        result => result,
+    };
+    run(async {
+        assert_eq!(client.read().await, Ok(None));
+        order("enable", "", "{}");
+        assert_eq!(read().await, Ok(None));
+        let login = order("authenticate", "", root);
+        let token = login.split('"').skip_while(|it| *it != "token").nth(2).expect("a token");
+        order("disable", &format!("Authorization: {token}\r\n"), "{}");
+        assert_eq!(read().await, Ok(None));
+    });
+}
+
+#[test]
 fn an_etcd_that_is_full_is_named_with_the_remedy() {
     let Some((_etcd, address)) = start_etcd(&["--quota-backend-bytes=1"]) else { return };
     let client =
