@@ -122,12 +122,27 @@ impl MemberWarnings {
     /// it.
     pub(super) fn needed_vote(&self, command: &Command, leader: &Snapshot) -> Option<String> {
         let Command::Drain { node, .. } = command else { return None };
-        let (there, lost) = self.there_and_lost(leader, *node != leader.me);
+        // The server that goes on needs the store.
+        let lacks_store =
+            if *node == leader.me { self.other_lacks_store } else { self.lacks_store };
+        let (there, lost) = there_and_lost(leader, lacks_store);
         let members = &leader.state.members;
         let is_needed = there.contains(&node) && there.len() <= members.quorum();
         // Otherwise there is no boss after the drain anyway, unless a lost server is only cut off.
         let is_voter = |it: &NodeId| members.find(it).is_some_and(|it| it.kind == Kind::Voter);
         let has_other = there.iter().any(|it| *it != node && is_voter(it));
+        if let Some((store, _)) = members.store()
+            && self.other_lacks_store
+            && !is_needed
+            && node != store
+            && there.contains(&node)
+        {
+            // N7: the leader may learn only in an hour that it has the same trouble.
+            return Some(format!(
+                ". It cannot use {store}: before you stop it, run `bossctl store check` on {}",
+                leader.me
+            ));
+        }
         (is_needed && has_other).then(|| {
             if lost.is_empty() {
                 return format!(
@@ -139,27 +154,6 @@ impl MemberWarnings {
                 joined(&lost)
             )
         })
-    }
-
-    /// Returns the voters whose vote the leader has, and the others. Whether it can use the store itself
-    /// matters only if it `stays` the leader.
-    fn there_and_lost<'s>(
-        &self,
-        leader: &'s Snapshot,
-        stays: bool,
-    ) -> (Vec<&'s NodeId>, Vec<&'s NodeId>) {
-        let members = &leader.state.members;
-        let lacks_store = self.other_lacks_store || (stays && self.lacks_store);
-        let is_there = |name: &&NodeId| {
-            let is_store = members.store().is_some_and(|(store, _)| store == *name);
-            let peer = leader.peers.iter().find(|it| it.node == **name && it.connected);
-            let bound = members.find(name).and_then(|member| member.incarnation);
-            // One with another state directory has no vote.
-            let is_connected = peer
-                .is_some_and(|it| it.incarnation.zip(bound).is_none_or(|(it, bound)| it == bound));
-            **name == leader.me || (is_connected && !(is_store && lacks_store))
-        };
-        members.voting().partition(is_there)
     }
 
     /// Returns the reason if this change ends a working vote without which it cannot be stored. It could not
@@ -183,7 +177,8 @@ impl MemberWarnings {
             _ => return None,
         };
         let works = leader.peers.iter().any(|peer| peer.node == *node && peer.connected);
-        let others = self.there_and_lost(leader, true).0.into_iter().filter(|it| *it != node);
+        let lacks_store = self.other_lacks_store || self.lacks_store;
+        let others = there_and_lost(leader, lacks_store).0.into_iter().filter(|it| *it != node);
         let (unable, able): (Vec<_>, Vec<_>) = others.partition(|it| full.contains(it));
         let is_needed = works && members.has_vote(node) && !full.contains(&node);
         (is_needed && able.len() < quorum && !unable.is_empty()).then(|| {
@@ -198,7 +193,9 @@ impl MemberWarnings {
     /// Returns the reason if the voters that can write are no quorum, and some have a full disk.
     fn lacks_votes(&self, full: &[&NodeId], leader: &Snapshot) -> Option<String> {
         let members = &leader.state.members;
-        let (there, lost) = self.there_and_lost(leader, !full.contains(&&leader.me));
+        let stays = !full.contains(&&leader.me);
+        let (there, lost) =
+            there_and_lost(leader, self.other_lacks_store || (stays && self.lacks_store));
         let (full, able): (Vec<_>, Vec<_>) = there.into_iter().partition(|it| full.contains(it));
         if able.len() >= members.quorum() || full.is_empty() {
             return None;
@@ -216,6 +213,21 @@ impl MemberWarnings {
             members.quorum()
         ))
     }
+}
+
+/// Returns the voters whose vote the leader has, and the others.
+fn there_and_lost(leader: &Snapshot, lacks_store: bool) -> (Vec<&NodeId>, Vec<&NodeId>) {
+    let members = &leader.state.members;
+    let is_there = |name: &&NodeId| {
+        let is_store = members.store().is_some_and(|(store, _)| store == *name);
+        let peer = leader.peers.iter().find(|it| it.node == **name && it.connected);
+        let bound = members.find(name).and_then(|member| member.incarnation);
+        // One with another state directory has no vote.
+        let is_connected =
+            peer.is_some_and(|it| it.incarnation.zip(bound).is_none_or(|(it, bound)| it == bound));
+        **name == leader.me || (is_connected && !(is_store && lacks_store))
+    };
+    members.voting().partition(is_there)
 }
 
 fn joined(names: &[&NodeId]) -> String {

@@ -29,6 +29,10 @@ fn credentials_that_would_prevent_a_failover_are_noticed_at_once() {
     let is_alarm = |text: &String| text.contains(&alarm) && text.contains(" UTC, a write fails");
     let has_alarm = |status: &Status| status.posture.reasons.iter().any(is_alarm);
     all_say(&mut bed, "that the follower cannot write", has_alarm);
+    for (index, warning) in [(boss.index, "Do not stop"), (follower, "before you stop it, run")] {
+        let (_, said) = ctl(&bed, index, &["drain", "--dry-run"]);
+        assert!(said.contains(warning), "{said}");
+    }
     restart(&mut bed, follower);
     all_say(&mut bed, "the same after a restart", has_alarm);
     with_s3_keys(&bed);
