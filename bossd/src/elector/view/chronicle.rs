@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use control::history::{Entry, History};
-use election::{ClusterState, HISTORY, HistoryEntry, Moment, Snapshot, Span};
+use election::{Claim, ClusterState, HISTORY, HistoryEntry, Moment, Snapshot, Span, StoreView};
 use serde::{Deserialize, Serialize};
 
 use super::saved_history::SavedTimes;
@@ -33,6 +33,8 @@ pub struct Chronicle {
     without: Option<Moment>,
     /// The last time since then at which a boss is known to have acted, although this node did not see it.
     unseen_until: Option<Moment>,
+    /// The age of the promise in the store at the last update, while it is to a boss that this node does not see.
+    promise_age: Option<Span>,
     /// Whether a boss that appears has just begun to act. The first boss that this elector hears of
     /// may have acted before, unless the cluster is new.
     watches: bool,
@@ -75,6 +77,7 @@ impl Chronicle {
             acting,
             without,
             unseen_until: None,
+            promise_age: None,
             watches: false,
         }
     }
@@ -144,11 +147,27 @@ impl Chronicle {
         }
     }
 
-    /// Records that another member follows the boss of this epoch, while this node sees none.
+    /// Records that the boss of this epoch acts, while this node sees none.
     pub(super) fn acts_unseen(&mut self, now: Moment, epoch: u64) {
         self.unseen_until = self.without.and(Some(now));
         if let Some(seen) = self.seen.get_mut(&epoch) {
             seen.last = now;
+        }
+    }
+
+    /// Counts a boss that is out of sight as acting while it has the claim and renews its promise in the store.
+    /// The first promise that is read may be of any age, and so may one after a long silence.
+    pub(super) fn look_at_store(&mut self, now: Moment, snapshot: &Snapshot, store: &StoreView) {
+        let before = self.promise_age.take();
+        if let (None, Claim::Held(held), Some((to, age))) =
+            (self.acting, &snapshot.state.claim, &store.promise)
+            && *to == held.node
+            && *to != snapshot.me
+        {
+            self.promise_age = Some(*age);
+            if before.is_some_and(|before| *age < before && before < store.promise_lasts) {
+                self.acts_unseen(now, held.epoch.0);
+            }
         }
     }
 

@@ -396,6 +396,9 @@ impl Background {
         links: Vec<LinkStatus>,
     ) -> Picture {
         self.chronicle.look(now, clock::wall_s(), &snapshot);
+        if let Some(store) = &self.store {
+            self.chronicle.look_at_store(now, &snapshot, &store.view);
+        }
         self.lagging.look(now, &snapshot);
         // A voter forgets a silent leader when it asks for votes. An observer never does that.
         let me = snapshot.state.members.find(&snapshot.me);

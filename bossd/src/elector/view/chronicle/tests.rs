@@ -57,6 +57,26 @@ fn the_time_in_which_a_boss_acted_out_of_sight_is_no_time_without_a_boss() {
 }
 
 #[test]
+fn a_boss_behind_a_cut_link_has_acted_until_its_last_renewal_in_the_store() {
+    let without = |ages: &[(u64, u64)]| {
+        let (mut chronicle, state) = (Chronicle::new(WALL), state(&[7, 8]));
+        look(&mut chronicle, at(0), WALL, Some(7), &state);
+        look(&mut chronicle, at(10_000), WALL + 10, None, &state);
+        for (second, age) in ages {
+            let promise = Some((NodeId::new("alpha"), Span::from_secs(*age)));
+            let store =
+                StoreView { promise, promise_lasts: Span::from_secs(10), ..StoreView::default() };
+            chronicle.look_at_store(at(second * 1_000), &snapshot(), &store);
+        }
+        look(&mut chronicle, at(53_000), WALL + 53, Some(8), &state);
+        chronicle.tell(at(60_000), "web", "beta", &state).entries[0].without_boss_ms
+    };
+    assert_eq!(without(&[(41, 3), (42, 0), (52, 10)]), Some(11_000));
+    assert_eq!(without(&[(42, 0), (52, 10)]), Some(43_000), "no renewal was seen");
+    assert_eq!(without(&[(41, 30), (42, 0)]), Some(43_000), "the store was away");
+}
+
+#[test]
 fn a_reign_that_was_seen_from_start_to_end_has_all_its_times() {
     let mut chronicle = Chronicle::new(WALL);
     let state = state(&[7, 8, 9]);
