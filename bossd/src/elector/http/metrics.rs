@@ -3,7 +3,7 @@
 
 mod text;
 
-use control::model::{CheckState, Level, Member, Status};
+use control::model::{CheckState, Level, Member, Role, Status};
 
 use super::View;
 use crate::elector::view::store_status::of as store_of;
@@ -130,7 +130,9 @@ fn roles(out: &mut Text, view: &View<'_>) {
     let has = roles.iter().map(|role| (role.name.as_str(), f64::from(role.has)));
     let help = "How many members have a role.";
     out.each(Gauge, ("boss_role_members", "role"), help, has);
-    let wanted = roles.iter().map(|role| (role.name.as_str(), f64::from(role.wanted)));
+    // A `count` is wanted also if too few members are left for it.
+    let wanted = |role: &Role| f64::from(role.share.parse().unwrap_or(role.wanted));
+    let wanted = roles.iter().map(|role| (role.name.as_str(), wanted(role)));
     let help = "How many members should have a role.";
     out.each(Gauge, ("boss_role_wanted", "role"), help, wanted);
     let names = roles.iter().map(|role| role.name.as_str());
@@ -196,6 +198,14 @@ mod tests {
             open = open.replace(&format!("{line}_total"), line);
         }
         assert_eq!(rendered(&status(), |_| (), Format::OpenMetrics), format!("{open}# EOF\n"));
+    }
+
+    #[test]
+    fn a_role_with_a_count_is_wanted_although_no_member_is_left_for_it() {
+        let mut status = status();
+        (status.roles[0].share, status.roles[0].wanted) = ("2".to_owned(), 0);
+        let text = rendered(&status, |_| (), Format::Text);
+        assert!(text.contains("boss_role_wanted{role=\"green\"} 2\n"), "{text}");
     }
 
     #[test]
