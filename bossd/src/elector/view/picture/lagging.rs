@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use election::{Moment, NodeId, PeerView, Snapshot, Span, Version};
-use tracing::warn;
+use tracing::{info, warn};
 
 use crate::journal;
 
@@ -26,6 +26,15 @@ impl LaggingVoters {
     /// Notes who is behind, and logs it if that lasts.
     pub(super) fn look(&mut self, now: Moment, snapshot: &Snapshot) {
         let behind = || snapshot.peers.iter().filter(|peer| lags(peer, snapshot));
+        for peer in &snapshot.peers {
+            if self
+                .0
+                .get(&peer.node)
+                .is_some_and(|lag| lag.is_reported && peer.accepted > lag.accepted)
+            {
+                info!("{} stores the cluster state again", peer.node);
+            }
+        }
         self.0
             .retain(|name, lag| behind().any(|it| it.node == *name && it.accepted == lag.accepted));
         for peer in behind() {
