@@ -136,7 +136,11 @@ impl fmt::Display for CommandError {
         match self {
             Self::NotLeader(Some(leader)) => write!(f, "only the leader can do that: {leader}"),
             Self::NotLeader(None) => {
-                write!(f, "no leader is known: without a quorum nothing can be changed; try again")
+                write!(
+                    f,
+                    "no leader is known: without a quorum nothing can be changed; try again, or ask \
+                     another server if this one is cut off"
+                )
             }
             Self::UnknownNode(node) => write!(f, "{node} is not a member of this cluster"),
             Self::NobodyEligible(why) => write!(

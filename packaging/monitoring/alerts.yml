@@ -37,7 +37,9 @@ groups:
           severity: critical
         annotations:
           summary: 'The cluster {{ $labels.cluster }} is UNSAFE'
-          description: '`bossctl status` on each of its servers shows the reasons, and what to do.'
+          description: >-
+            `bossctl status` on each of its servers shows the reasons, and what to do. A server that
+            is cut off reports this too, although another one may do the job.
           runbook: 'man boss-runbook, No boss'
 
       - alert: BossDegraded

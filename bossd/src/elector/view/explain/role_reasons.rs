@@ -60,6 +60,9 @@ impl ExplainedNode<'_> {
         if let Some(why) = obstacle(self.member) {
             return why;
         }
+        if is_without_leader(self.status, self.member) {
+            return "only a leader gives roles, and none is known".to_owned();
+        }
         if self.status.roles.iter().any(|role| role.has < role.wanted) {
             return waits_for(self.status);
         }

@@ -333,6 +333,10 @@ fn the_role_of_a_node_is_explained_or_why_it_has_none() {
     (status.roles[1].wanted, status.paused) =
         (2, Some(control::model::Paused { reason: None, until_s: None }));
     assert!(role(&picture, "gamma").contains("while the cluster is paused"));
+    let mut cut_off = all_well();
+    let status = cut_off.status_mut();
+    (status.members[0].leader, status.members[1].role) = (false, None);
+    assert!(role(&cut_off, "beta").contains("only a leader gives roles"));
     let mut attached = all_well();
     let status = attached.status_mut();
     status.roles.retain(|role| role.share != "rest");

@@ -18,8 +18,9 @@ pub(super) fn without_leader(status: &Status) -> Option<(Level, String)> {
 
 /// Reports each role whose `count` is above the number of members that are left for it.
 pub(super) fn too_many(status: &Status, found: &mut Vec<(Level, String)>) {
-    // Without a quorum, this node may not see the other members.
-    if status.shadow || status.quorum.connected < status.quorum.needed {
+    // Without a quorum, this node may not see the other members. With a store, it has one all the same.
+    let has_leader = status.members.iter().any(|member| member.leader);
+    if status.shadow || !has_leader || status.quorum.connected < status.quorum.needed {
         return;
     }
     for role in &status.roles {

@@ -142,6 +142,9 @@ fn a_role_for_more_members_than_there_are_is_degraded() {
     assert!(judge(&status).reasons.concat().contains("can have it: add"), "beta is not enough");
     status.roles[0].share = "2".to_owned();
     assert!(judge(&status).reasons.concat().contains("can have it: bring back"));
+    let mut cut_off = status.clone();
+    cut_off.members.iter_mut().for_each(|member| member.leader = false);
+    assert!(!judge(&cut_off).reasons.concat().contains("can have it"));
     status.shadow = true;
     assert!(!judge(&status).reasons.iter().any(|reason| reason.contains("green")));
 }
