@@ -34,6 +34,8 @@ fn a_store_check_prints_what_bossd_says_and_its_exit_status() {
     assert_eq!(told(check(&["good"])), (Some(0), good, nothing()));
     let unfit = ["--credentials", "key", "--ca", "c", "--address", "s3:x"];
     assert_eq!(told(check(&unfit)), (Some(1), nothing(), "two winners\n".to_owned()));
+    let (status, _, said) = told(check(&[&unfit[..], &["good"]].concat()));
+    assert!(status == Some(64) && said.contains("leave out good"), "{said}");
     let wrong = ["bad", "--address", "s3:x"];
     assert_eq!(told(check(&wrong)), (Some(78), nothing(), "line 1: wrong\n".to_owned()));
     let (status, printed, _) = told(check(&[&unfit[..], &["--json"]].concat()));

@@ -65,10 +65,17 @@ pub struct Checking {
 pub struct StoreChecking {
     /// The address of the record, if it is not that in the configuration.
     pub address: Option<String>,
-    /// The file with the credentials. Then no configuration is read.
+    /// The file with the credentials, if it is not that in the configuration.
     pub credentials: Option<PathBuf>,
-    /// The file with the certificates of the store's authorities. Then no configuration is read.
+    /// The same for the certificates of the store's authorities.
     pub ca: Option<PathBuf>,
+}
+
+impl StoreChecking {
+    /// Returns whether the options say all that is needed.
+    pub(crate) fn is_without_configuration(&self) -> bool {
+        self.address.is_some() && (self.credentials.is_some() || self.ca.is_some())
+    }
 }
 
 /// The configuration that bossd reads without a path.
@@ -184,11 +191,11 @@ struct Options {
     /// With --check-store: try out the store with this address
     #[arg(long, value_name = "ADDRESS", requires = "check_store", conflicts_with_all = ["check", "clean_up"])]
     address: Option<String>,
-    /// With --address: read the credentials from FILE, and no configuration
-    #[arg(long, value_name = "FILE", requires = "address")]
+    /// With --check-store: try out the credentials in FILE
+    #[arg(long, value_name = "FILE", requires = "check_store", conflicts_with_all = ["check", "clean_up"])]
     credentials: Option<PathBuf>,
-    /// With --address: trust the authorities in FILE, and read no configuration
-    #[arg(long, value_name = "FILE", requires = "address")]
+    /// With --check-store: trust the authorities in FILE
+    #[arg(long, value_name = "FILE", requires = "check_store", conflicts_with_all = ["check", "clean_up"])]
     ca: Option<PathBuf>,
     /// Run the demote hooks if an earlier bossd may have left anything running, and exit
     #[arg(long, group = "mode")]
@@ -301,7 +308,7 @@ mod tests {
         assert_eq!(parsed(&["--shadow", "--check"]), Err(64));
         assert_eq!(parsed(&["--check-store", "--check"]), Err(64));
         assert_eq!(parsed(&["--check", "--address", "s3:x"]), Err(64));
-        assert_eq!(parsed(&["--check-store", "--credentials", "k"]), Err(64));
+        assert_eq!(parsed(&["--check", "--credentials", "k"]), Err(64));
         assert_eq!(parsed(&["--help"]), Err(0));
         assert_eq!(parsed(&["--version"]), Err(0));
     }

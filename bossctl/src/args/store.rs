@@ -19,11 +19,11 @@ pub struct StoreCheck {
     /// Try out the store with this address instead, such as s3:https://HOST/BUCKET/KEY
     #[arg(long, value_name = "ADDRESS")]
     pub address: Option<String>,
-    /// With --address: read the credentials from FILE, and no configuration
-    #[arg(long, value_name = "FILE", requires = "address", conflicts_with = "file")]
+    /// Try out the credentials in FILE
+    #[arg(long, value_name = "FILE")]
     pub credentials: Option<PathBuf>,
-    /// With --address: trust the authorities in FILE, and read no configuration
-    #[arg(long, value_name = "FILE", requires = "address", conflicts_with = "file")]
+    /// Trust the authorities in FILE
+    #[arg(long, value_name = "FILE")]
     pub ca: Option<PathBuf>,
     /// Print the result and its text as JSON
     #[arg(long)]
@@ -38,18 +38,13 @@ mod tests {
     use crate::exit::Exit;
 
     #[test]
-    fn credentials_are_for_an_address_and_then_no_file_is_read() {
+    fn each_option_of_a_check_can_stand_alone() {
         let line = |line: &str| read(line.split(' ').map(OsString::from));
-        for wrong in [
-            "bossctl store",
-            "bossctl store check --credentials key",
-            "bossctl store check --ca ca.crt",
-            "bossctl store check --address s3:x --credentials key cluster.toml",
-        ] {
-            assert_eq!(line(wrong).expect_err(wrong).exit(), Exit::Usage, "{wrong}");
-        }
+        assert_eq!(line("bossctl store").expect_err("no verb").exit(), Exit::Usage);
         for right in [
             "bossctl store check",
+            "bossctl store check --credentials key",
+            "bossctl store check --ca ca.crt",
             "bossctl -i db store check --address s3:x",
             "bossctl store check --address s3:x --credentials key --json",
         ] {

@@ -11,11 +11,17 @@ use crate::playground::cluster::find_bossd;
 const UNFIT: i32 = 1;
 
 pub fn check(args: &args::StoreCheck) -> Result<Exit, Failure> {
-    let file = match (&args.file, args.credentials.as_ref().or(args.ca.as_ref())) {
-        (Some(file), _) => Some(file.clone()),
-        // No configuration is read.
-        (None, Some(_)) => None,
-        (None, None) => file_of(args.instance.as_deref())?,
+    let needs_no_file = args.address.is_some() && (args.credentials.is_some() || args.ca.is_some());
+    let file = match (&args.file, needs_no_file) {
+        (Some(file), true) => {
+            return Err(Failure::Usage(format!(
+                "--address with --credentials or --ca reads no configuration: leave out {}",
+                file.display()
+            )));
+        }
+        (Some(file), false) => Some(file.clone()),
+        (None, true) => None,
+        (None, false) => file_of(args.instance.as_deref())?,
     };
     let mut command = Command::new(find_bossd()?);
     command.arg("--check-store").args(file);

@@ -18,7 +18,7 @@ use crate::{config, sysexits};
 /// Checks the store of the configuration with cluster.toml at `path`, or the one that `how` names.
 /// Returns the exit status.
 pub fn run(path: &Path, how: &StoreChecking) -> u8 {
-    let is_own = how.credentials.is_none() && how.ca.is_none();
+    let is_own = !how.is_without_configuration();
     if is_own {
         config::use_credentials_of_unit(path);
     }

@@ -44,9 +44,9 @@ pub(super) struct CheckedStore {
 impl CheckedStore {
     pub(super) fn find(path: &Path, how: &StoreChecking) -> Result<Self, String> {
         let is_early = how.address.is_some() && !path.exists();
-        let has_cluster = how.credentials.is_none() && how.ca.is_none() && !is_early;
+        let has_cluster = !how.is_without_configuration() && !is_early;
         let (config, is_configured) =
-            if has_cluster { of_this_server(path)? } else { (without_cluster(how)?, true) };
+            if has_cluster { of_this_server(path, how)? } else { (without_cluster(how)?, true) };
         let address = how.address.as_deref().or_else(|| config::store_of(&config));
         let in_use = has_cluster.then(|| store_of_cluster(&config)).flatten();
         // A program runs only if the file of this server names it.
@@ -100,14 +100,19 @@ fn store_of_cluster(config: &Config) -> Option<String> {
 }
 
 /// Reads the configuration as a start of bossd does, and returns whether it knows of a store. If not, it gets
-/// the settings that it will have with one.
-fn of_this_server(path: &Path) -> Result<(Config, bool), String> {
+/// the settings that it will have with one. The files in `how` take the place of its own.
+fn of_this_server(path: &Path, how: &StoreChecking) -> Result<(Config, bool), String> {
     let host_name = config::host_name().unwrap_or_default();
     let sources = config::read(path).map_err(|error| error.to_string())?;
     let sources = with_own_address(sources, &host_name);
     let mut config = config::parse(&sources, &host_name).map_err(|error| error.to_string())?;
     let is_configured = config.store.is_some();
-    config.store.get_or_insert_with(|| StoreConfig::usual(&sources.directory));
+    let store = config.store.get_or_insert_with(|| StoreConfig::usual(&sources.directory));
+    for (own, new) in [(&mut store.credentials, &how.credentials), (&mut store.ca, &how.ca)] {
+        if let Some(new) = new {
+            *own = Some(std::path::absolute(new).map_err(|_| unusable(new))?);
+        }
+    }
     Ok((config, is_configured))
 }
 
@@ -116,10 +121,9 @@ fn without_cluster(how: &StoreChecking) -> Result<Config, String> {
     let mut own = "[store]\n".to_owned();
     for (key, file) in [("credentials", &how.credentials), ("ca", &how.ca)] {
         let Some(file) = file else { continue };
-        let unusable = || format!("{}: its path cannot be used", file.display());
-        let path = std::path::absolute(file).map_err(|_| unusable())?;
+        let path = std::path::absolute(file).map_err(|_| unusable(file))?;
         // A JSON string is a TOML string too.
-        let quoted = serde_json::to_string(&path).map_err(|_| unusable())?;
+        let quoted = serde_json::to_string(&path).map_err(|_| unusable(file))?;
         let _ = writeln!(own, "{key} = {quoted}");
     }
     let source = |text: String| Source { path: "--credentials".into(), text };
@@ -130,6 +134,10 @@ fn without_cluster(how: &StoreChecking) -> Result<Config, String> {
         own_address: None,
     };
     config::parse(&sources, "alpha").map_err(|error| error.to_string())
+}
+
+fn unusable(file: &Path) -> String {
+    format!("{}: its path cannot be used", file.display())
 }
 
 /// Nothing connects to these addresses, which are for documentation (RFC 5737).

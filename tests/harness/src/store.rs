@@ -50,6 +50,8 @@ pub enum Mood {
     Away,
     /// It confirms writes, and loses them.
     Forgets,
+    /// The same, but only beside the record.
+    ForgetsChecks,
     IgnoresConditions,
     /// It ignores the condition only if the object is missing.
     Revives,
@@ -195,7 +197,7 @@ impl State {
         let mut hasher = DefaultHasher::new();
         request.body.hash(&mut hasher);
         let tag = format!("\"{:016x}\"", hasher.finish());
-        if self.mood != Mood::Forgets {
+        if self.mood != Mood::Forgets && !(self.mood == Mood::ForgetsChecks && is_of_check) {
             versions.push(Object { tag: tag.clone(), bytes: request.body.clone() });
             if versions.len() > MOST_VERSIONS {
                 versions.remove(0);

@@ -2,6 +2,7 @@
 //! store that breaks its word (election/PROTOCOL.md 6).
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt;
 
 use control::model::Status;
 use harness::certificate::issue_between;
@@ -81,15 +82,40 @@ fn a_follower_notices_that_it_may_write_everything_but_the_record() {
 }
 
 #[test]
+fn new_credentials_can_be_checked_before_they_are_installed() {
+    let (_store, bed, boss) = start();
+    let node = bed.node(boss.index);
+    let new = node.dir.join("new.key");
+    for (user, status, wanted) in
+        [(CHECK_WRITER, 1, "but not the record itself"), ("next", 0, "new.key")]
+    {
+        fs::write(&new, format!("aws_access_key_id = {user}\naws_secret_access_key = x\n"))
+            .expect("written");
+        fs::set_permissions(&new, fs::Permissions::from_mode(0o600)).expect("our own file");
+        let mut command = std::process::Command::new(harness::bossctl());
+        command.args(["store", "check", "--credentials", "new.key"]).arg(node.config());
+        let output = command
+            .current_dir(&node.dir)
+            .env("BOSSD", harness::bossd())
+            .output()
+            .expect("it runs");
+        let said = String::from_utf8([output.stdout, output.stderr].concat()).expect("text");
+        assert!(output.status.code() == Some(status) && said.contains(wanted), "{said}");
+    }
+}
+
+#[test]
 fn a_store_that_breaks_after_its_check_is_noticed_before_the_next_one() {
     let (store, mut bed, boss) = start();
     let follower = 1 - boss.index;
     let file = bed.node(follower).dir.join("state/store.json");
     until("the result of the first check", || fs::read(&file).ok());
-    store.set(Mood::Forgets);
+    until("the first probe", || (store.count("PROBE web") > 0).then_some(()));
+    let boss_file = bed.node(boss.index).dir.join("state/store.json");
+    until("the same check of the boss", || fs::read(&boss_file).ok());
+    store.set(Mood::ForgetsChecks);
     assert!(reload(&bed, follower).taken);
     bed.logged(follower, "a read still shows the former content");
-    until("the first probe", || (store.count("PROBE web") > 0).then_some(()));
     let probes = store.count("PROBE web");
     store.set(Mood::IgnoresConditions);
     assert!(reload(&bed, follower).taken);
