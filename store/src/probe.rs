@@ -15,25 +15,39 @@ pub enum ProbeResult {
     /// Why this server may not write the record.
     Forbidden(String),
     IgnoresCondition,
-    /// There was no clear answer, or the store is a program.
-    Unclear,
+    /// Why the write to the record has no clear answer.
+    Unclear(String),
+    /// The same for the object beside it, which may have been deleted. The record was not tried.
+    NotBeside,
+    /// The store is a program, or does not understand the tag.
+    Impossible,
+}
+
+/// What follows a write without a clear answer.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Tries {
+    /// Nothing: a failover may have begun, which needs the store more.
+    One,
+    Several,
 }
 
 /// Probes the object `beside` the record. Only if the store keeps the condition there, this goes on with the
 /// `record`. Both must exist.
-pub async fn probe<S: Store>(beside: &S, record: Option<&S>) -> ProbeResult {
-    let Some(tag) = beside.unused_tag() else { return ProbeResult::Unclear };
+pub async fn probe<S: Store>(beside: &S, record: Option<&S>, tries: Tries) -> ProbeResult {
+    let Some(tag) = beside.unused_tag() else { return ProbeResult::Impossible };
+    let of_record =
+        |why| format!("the objects KEY.check-* can be written, but not the record itself: {why}");
     for (object, is_record) in [(beside, false)].into_iter().chain(record.map(|it| (it, true))) {
-        match until_clear(async || object.swap(Some(tag), BLANK).await).await {
-            Ok(Swap::Changed) => {}
-            Ok(Swap::Done(_)) => return ProbeResult::IgnoresCondition,
-            Err(Failure::Refused(why)) if is_record => {
-                return ProbeResult::Forbidden(format!(
-                    "the objects KEY.check-* can be written, but not the record itself: {why}"
-                ));
-            }
-            Err(_) => return ProbeResult::Unclear,
-        }
+        let write = async || object.swap(Some(tag), BLANK).await;
+        let result = if tries == Tries::One { write().await } else { until_clear(write).await };
+        return match result {
+            Ok(Swap::Changed) => continue,
+            Ok(Swap::Done(_)) => ProbeResult::IgnoresCondition,
+            Err(Failure::Refused(why)) if is_record => ProbeResult::Forbidden(of_record(why)),
+            Err(Failure::Unknown(why)) if is_record => ProbeResult::Unclear(of_record(why)),
+            Err(Failure::Refused(_)) => ProbeResult::Impossible,
+            Err(Failure::Unknown(_)) => ProbeResult::NotBeside,
+        };
     }
     ProbeResult::Passed
 }

@@ -5,7 +5,7 @@ use std::pin::pin;
 use std::rc::Rc;
 
 use store::check::{Figures, Unfit, check};
-use store::probe::{ProbeResult, probe};
+use store::probe::{ProbeResult, Tries, probe};
 use store::{Client, Store};
 use tokio::runtime::{Builder, Runtime};
 use tokio::signal::unix::{SignalKind, signal};
@@ -99,10 +99,12 @@ impl CheckedStore {
         let figures = check(Rc::clone(&beside)).await.map_err(|unfit| unfit.to_string())?;
         // Without a configuration, the record may be that of another cluster.
         let is_own = used_by.is_some() && used_by == self.cluster;
-        match probe(&*beside, is_own.then_some(&record)).await {
-            ProbeResult::Forbidden(why) => Err(why),
+        match probe(&*beside, is_own.then_some(&record), Tries::Several).await {
+            ProbeResult::Forbidden(why) | ProbeResult::Unclear(why) => Err(why),
             ProbeResult::IgnoresCondition => Err(Unfit::IgnoresCondition.to_string()),
-            ProbeResult::Passed | ProbeResult::Unclear => Ok(Findings { used_by, figures }),
+            ProbeResult::Passed | ProbeResult::NotBeside | ProbeResult::Impossible => {
+                Ok(Findings { used_by, figures })
+            }
         }
     }
 }

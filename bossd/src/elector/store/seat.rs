@@ -1,6 +1,7 @@
 //! What this server has for one member that is a store. Another address or name gets a new seat.
 
 use ::store::Expiry;
+use ::store::probe::ProbeResult;
 use election::{
     Moment, Node, NodeId, Proxy, Span, Standing, StoreAnswer, StoreOrder, StoreRequest, StoreView,
 };
@@ -95,8 +96,9 @@ impl Seat {
         node: &Node,
         all_are_here: impl Fn() -> bool,
     ) -> Option<StoreWork> {
-        // A good verdict must not follow at once on the bad one of a probe.
-        if !self.probing.is_running() && self.fitness.begins(now, clock::wall_s(), &all_are_here) {
+        // A good verdict must not follow at once on the bad one of a probe. A trial writes the same object.
+        let is_idle = !self.probing.is_running() && !self.trial.is_running();
+        if is_idle && self.fitness.begins(now, clock::wall_s(), &all_are_here) {
             self.log_first_check();
             return Some(StoreWork::Check);
         }
@@ -106,7 +108,7 @@ impl Seat {
         if self.trial.begins(now) {
             return Some(StoreWork::TryWrite);
         }
-        let is_whole = || all_are_here() && node.is_connected(&self.store) && !self.is_unborn;
+        let is_whole = || all_are_here() && node.is_connected(&self.store);
         // N7: a leader writes the record itself.
         let with_record = node.standing() != Standing::Leader;
         self.probing.begins(now, is_whole).then_some(StoreWork::Probe { with_record })
@@ -154,7 +156,13 @@ impl Seat {
                 self.trial.ended(now, result);
             }
             StoreResult::Probed(result, verdict) => {
-                self.probing.ended(now, result);
+                if let (ProbeResult::Unclear(_), Some(proxy)) = (&result, &mut self.proxy) {
+                    // The record may have been deleted.
+                    proxy.read_within(Span::ZERO, now);
+                }
+                if self.probing.ended(now, result) {
+                    self.trial.repeat_soon(now);
+                }
                 if let Some(verdict) = verdict {
                     self.fitness.checked(now, Ok(verdict));
                 }

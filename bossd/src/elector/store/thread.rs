@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use ::store::check::Unfit;
-use ::store::probe::{ProbeResult, probe};
+use ::store::probe::{ProbeResult, Tries, probe};
 use ::store::{Client, Credentials, Expiry, Failure, Object, Place, Store, Swap};
 use election::{ClusterState, StoreAnswer, StoreOrder, StoreRequest, Tag};
 use tokio::sync::mpsc::{self, UnboundedReceiver, UnboundedSender};
@@ -271,8 +271,10 @@ impl OpenRecord {
 
     async fn probe(&self, with_record: bool, helpers: &Helpers) -> StoreResult {
         let result = match (self.beside(helpers), &self.object) {
-            (Ok(object), Ok(record)) => probe(&object, with_record.then_some(record)).await,
-            _ => ProbeResult::Unclear,
+            (Ok(object), Ok(record)) => {
+                probe(&object, with_record.then_some(record), Tries::One).await
+            }
+            _ => ProbeResult::Impossible,
         };
         if result != ProbeResult::IgnoresCondition {
             return StoreResult::Probed(result, None);

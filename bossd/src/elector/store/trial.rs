@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use ::store::check::{REFUSES_CONDITION, Unfit, padded};
-use ::store::probe::{ProbeResult, probe};
+use ::store::probe::{ProbeResult, Tries, probe};
 use ::store::{Failure, Store, Swap};
 use election::{Moment, Span, Timing};
 use tokio::time::{Instant, timeout_at};
@@ -14,7 +14,7 @@ use crate::clock;
 use crate::elector::view::store_status::too_slow;
 
 /// The pause after a trial that has failed. It doubles, up to the longest.
-const FIRST_PAUSE: Span = Span::from_secs(5);
+pub(super) const FIRST_PAUSE: Span = Span::from_secs(5);
 pub(super) const LONGEST_PAUSE: Span = Span::from_secs(12);
 /// The pause after a trial that has succeeded. The permissions of a store can change at any time.
 const AFTER_SUCCESS: Span = Span::from_secs(3600);
@@ -84,11 +84,13 @@ pub(super) async fn try_files<S: Store>(
     match timeout_at(end, try_write(object, record)).await {
         Ok(TrialResult::CannotWrite(why)) => Err(format!("a write fails: {why}")),
         Ok(TrialResult::CannotRead) => Err("no write could be tried: try again".to_owned()),
-        Ok(TrialResult::MayWrite(_)) => match timeout_at(end, probe(object, Some(record))).await {
-            Ok(ProbeResult::Forbidden(why)) => Err(why),
-            Ok(ProbeResult::IgnoresCondition) => Err(Unfit::IgnoresCondition.to_string()),
-            Ok(ProbeResult::Passed | ProbeResult::Unclear) | Err(_) => Ok(()),
-        },
+        Ok(TrialResult::MayWrite(_)) => {
+            match timeout_at(end, probe(object, Some(record), Tries::Several)).await {
+                Ok(ProbeResult::Forbidden(why)) => Err(why),
+                Ok(ProbeResult::IgnoresCondition) => Err(Unfit::IgnoresCondition.to_string()),
+                Ok(_) | Err(_) => Ok(()),
+            }
+        }
         Err(_) => Ok(()),
     }
 }
@@ -120,7 +122,7 @@ impl WriteTrial {
         (self.due, self.failures) = (Some(Moment::default()), 0);
     }
 
-    /// A write of the record has failed. A trial has to show whether that lasts.
+    /// A write of the record or a probe has failed. A trial has to show whether that lasts.
     pub(super) fn repeat_soon(&mut self, now: Moment) {
         let soon = now.plus(AFTER_FAILED_WRITE);
         self.due = self.due.filter(|due| due.over_when_either(soon)).or(Some(soon));
@@ -137,6 +139,10 @@ impl WriteTrial {
             !self.is_running && self.due.take_if(|due| due.over_when_either(now)).is_some();
         self.is_running |= begins;
         begins
+    }
+
+    pub(super) fn is_running(&self) -> bool {
+        self.is_running
     }
 
     pub(super) fn ended(&mut self, now: Moment, result: TrialResult) {

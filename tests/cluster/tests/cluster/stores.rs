@@ -12,7 +12,7 @@ use bossctl::ca;
 use bossctl::playground::ports::reserve;
 use harness::store::TIE;
 use harness::{Bed, Seen, bossctl, bossd, http, programs, until};
-use store::probe::{ProbeResult, probe};
+use store::probe::{ProbeResult, Tries, probe};
 use store::{Authorities, Client, Credentials, Failure, Kind, Object, Place, Store, Swap};
 use tempfile::TempDir;
 
@@ -157,7 +157,7 @@ fn probed(place: &Place, credentials: &str) -> ProbeResult {
     run(async {
         beside.swap(None, b"text").await.expect("it exists now");
         let before = record.read().await.expect("an answer").expect("a record");
-        let result = probe(&beside, Some(&record)).await;
+        let result = probe(&beside, Some(&record), Tries::Several).await;
         assert_eq!(record.read().await, Ok(Some(before)));
         result
     })

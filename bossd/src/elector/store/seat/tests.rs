@@ -195,3 +195,25 @@ fn a_trial_that_cannot_read_makes_the_proxy_read_again() {
     seat.handle(&mut node, StoreResult::Tried(TrialResult::CannotRead));
     assert!(asks(&mut seat, &mut node).is_some());
 }
+
+#[test]
+fn the_weekly_check_waits_for_a_trial_that_writes_its_object() {
+    let (mut node, mut seat) = (beta(), seat());
+    seat.handle(&mut node, StoreResult::Recalled(Some(verdict(None))));
+    assert!(matches!(seat.due_work(clock::now(), &node, || false), Some(StoreWork::TryWrite)));
+    assert!(seat.due_work(clock::now(), &node, || true).is_none());
+    seat.handle(&mut node, StoreResult::Tried(TrialResult::MayWrite(Span::ZERO)));
+    assert!(matches!(seat.due_work(clock::now(), &node, || true), Some(StoreWork::Check)));
+}
+
+/// The follower has read the record between the first two writes of the leader.
+#[test]
+fn a_record_with_a_vote_is_probed_although_it_did_not_know_itself_when_it_was_read() {
+    let (mut node, mut seat) = (beta(), seat());
+    seat.handle(&mut node, StoreResult::Checked(Ok(verdict(None))));
+    seat.is_unborn = true;
+    assert!(seat.due_work(clock::now(), &node, || true).is_none());
+    node.handle_connected(clock::now(), &seat.store, Incarnation(3));
+    let work = seat.due_work(clock::now(), &node, || true);
+    assert!(matches!(work, Some(StoreWork::Probe { with_record: true })));
+}
