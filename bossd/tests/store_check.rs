@@ -216,3 +216,19 @@ fn a_user_who_cannot_read_the_files_of_root_is_told_to_run_the_check_as_root() {
         assert_eq!((output.status.code(), has_advice), (Some(78), is_told), "{output:?}");
     }
 }
+
+#[test]
+fn files_that_a_program_would_not_get_are_refused() {
+    let directory = tempfile::tempdir().expect("a directory");
+    for option in ["--credentials", "--ca"] {
+        let output = command(directory.path(), STORE, 0o755)
+            .args([option, "new"])
+            .output()
+            .expect("it runs");
+        let said = String::from_utf8_lossy(&output.stderr);
+        assert!(
+            output.status.code() == Some(78) && said.contains(&format!("leave out {option}")),
+            "{said}"
+        );
+    }
+}

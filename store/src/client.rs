@@ -238,6 +238,10 @@ impl Store for Client {
         Some(self.protocol.unused_tag())
     }
 
+    fn ignores_credentials(&self) -> bool {
+        matches!(*lock(&self.token), Some((_, None)))
+    }
+
     async fn revives(&self) -> Result<bool, Failure> {
         let Protocol::S3(s3) = &self.protocol else { return Ok(false) };
         let now = self.clock.now().at;

@@ -97,4 +97,9 @@ pub trait Store {
     fn unused_tag(&self) -> Option<&'static str> {
         None
     }
+
+    /// Returns whether the store has said that it does not test the credentials of this client.
+    fn ignores_credentials(&self) -> bool {
+        false
+    }
 }

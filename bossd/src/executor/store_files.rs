@@ -200,7 +200,7 @@ fn authorities_of_the_system() -> Result<Option<Vec<u8>>, String> {
 }
 
 fn unreadable(path: &Path, key: &str) -> impl FnOnce(io::Error) -> String {
-    move |error| format!("{}: {error}; see [store] {key}", path.display())
+    move |error| format!("{}: {error}; see [store] {key} (or --{key} of a check)", path.display())
 }
 
 /// Where Debian, Fedora and SUSE have the authorities that programs trust.

@@ -25,6 +25,9 @@ pub fn run(path: &Path, how: &StoreChecking) -> u8 {
     let lacks_rights =
         is_own && !geteuid().is_root() && path.metadata().is_ok_and(|file| file.uid() == 0);
     let refuse = |why: &str, status| {
+        // A file that has failed here must not be installed.
+        let is_new = how.credentials.is_some() || how.ca.is_some();
+        let why = why.strip_suffix(store::RELOAD).filter(|_| is_new).unwrap_or(why);
         let advice = if lacks_rights { AS_ROOT } else { "" };
         let _ = writeln!(io::stderr(), "{}{advice}", why.trim_end());
         status

@@ -23,7 +23,8 @@ impl CheckedStore {
         if self.is_too_slow(&findings.figures) { sysexits::UNFIT } else { sysexits::OK }
     }
 
-    pub(super) fn report(&self, Findings { used_by, figures }: &Findings) -> String {
+    pub(super) fn report(&self, findings: &Findings) -> String {
+        let Findings { used_by, figures, ignores_credentials } = findings;
         let mut text = String::from("store\n");
         let mut line = |label: &str, value: &str| {
             let _ = writeln!(text, "  {label:<22} {value}");
@@ -32,6 +33,9 @@ impl CheckedStore {
         line("kind", name(self.place.kind()));
         if let Some(file) = &self.credentials_file {
             line("credentials", &file.display().to_string());
+        }
+        if *ignores_credentials {
+            line("warning", "the store has authentication switched off, so they were not tested");
         }
         if let Some(warning) = &self.expiry_warning {
             line("warning", warning);
@@ -156,7 +160,11 @@ mod tests {
         ] {
             subject.in_use = in_use.map(str::to_owned);
             let figures = Figures { typical: time, longest: time, first: time, racers: 32 };
-            let report = subject.report(&Findings { used_by: used_by.map(str::to_owned), figures });
+            let report = subject.report(&Findings {
+                used_by: used_by.map(str::to_owned),
+                figures,
+                ignores_credentials: false,
+            });
             assert_eq!(report.contains("warning"), warning.is_some(), "{report}");
             assert!(report.contains(warning.unwrap_or_default()), "{report}");
         }
@@ -176,7 +184,7 @@ mod tests {
                 first: typical,
                 racers: 5,
             };
-            let findings = Findings { used_by: None, figures };
+            let findings = Findings { used_by: None, figures, ignores_credentials: false };
             let report = subject.report(&findings);
             assert!(report.contains("only 5 of 32 writers"), "{report}");
             assert_eq!(subject.exit_status(&findings), status, "{report}");
@@ -193,7 +201,8 @@ mod tests {
         for (ms, warns) in [(900, false), (1_200, true)] {
             let [time, first] = [50, ms].map(Duration::from_millis);
             let figures = Figures { typical: time, longest: time, first, racers: 32 };
-            let report = subject.report(&Findings { used_by: None, figures });
+            let report =
+                subject.report(&Findings { used_by: None, figures, ignores_credentials: false });
             assert_eq!(report.contains("Set lease = \"3s\""), warns, "{report}");
         }
     }

@@ -23,6 +23,7 @@ pub(super) struct Findings {
     /// The cluster whose record is there.
     pub(super) used_by: Option<String>,
     pub(super) figures: Figures,
+    pub(super) ignores_credentials: bool,
 }
 
 impl CheckedStore {
@@ -95,6 +96,7 @@ impl CheckedStore {
         {
             return Err(other_cluster(other));
         }
+        let ignores_credentials = record.ignores_credentials();
         let beside = Rc::new(beside);
         let figures = check(Rc::clone(&beside)).await.map_err(|unfit| unfit.to_string())?;
         // Without a configuration, the record may be that of another cluster.
@@ -103,7 +105,7 @@ impl CheckedStore {
             ProbeResult::Forbidden(why) | ProbeResult::Unclear(why) => Err(why),
             ProbeResult::IgnoresCondition => Err(Unfit::IgnoresCondition.to_string()),
             ProbeResult::Passed | ProbeResult::NotBeside | ProbeResult::Impossible => {
-                Ok(Findings { used_by, figures })
+                Ok(Findings { used_by, figures, ignores_credentials })
             }
         }
     }

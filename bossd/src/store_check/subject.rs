@@ -60,6 +60,16 @@ impl CheckedStore {
         })?;
         // An invalid address is not repeated, because it could contain a password.
         let place = Place::parse(address).map_err(|why| format!("--address: {why}"))?;
+        if how.credentials.is_some() && place.program().is_some() {
+            return Err(
+                "a program reads its credentials itself: leave out --credentials".to_owned()
+            );
+        }
+        if how.ca.is_some() && !place.has_tls() {
+            return Err(
+                "only an address with https:// needs authorities: leave out --ca".to_owned()
+            );
+        }
         let files = store_files::read_for(config.store.as_ref(), Some(address))?;
         let credentials = store_files::credentials(&config, &files, &place)?;
         store_files::check_client(&place, credentials.clone(), &files)?;
@@ -103,7 +113,13 @@ fn store_of_cluster(config: &Config) -> Option<String> {
 /// the settings that it will have with one. The files in `how` take the place of its own.
 fn of_this_server(path: &Path, how: &StoreChecking) -> Result<(Config, bool), String> {
     let host_name = config::host_name().unwrap_or_default();
-    let sources = config::read(path).map_err(|error| error.to_string())?;
+    let hint = if path.exists() {
+        ""
+    } else {
+        "\nWithout a configuration, name the store with --address."
+    };
+    let sources =
+        config::read(path).map_err(|error| format!("{}{hint}", error.to_string().trim_end()))?;
     let sources = with_own_address(sources, &host_name);
     let mut config = config::parse(&sources, &host_name).map_err(|error| error.to_string())?;
     let is_configured = config.store.is_some();

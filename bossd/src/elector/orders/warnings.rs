@@ -139,7 +139,7 @@ impl MemberWarnings {
         {
             // N7: the leader may learn only in an hour that it has the same trouble.
             return Some(format!(
-                ". It cannot use {store}: before you stop it, run `bossctl store check` on {}",
+                ". Before you stop {node}, which cannot use {store}, run `bossctl store check` on {}",
                 leader.me
             ));
         }

@@ -30,7 +30,7 @@ fn credentials_that_would_prevent_a_failover_are_noticed_at_once() {
     let is_alarm = |text: &String| text.contains(&alarm) && text.contains(" UTC, a write fails");
     let has_alarm = |status: &Status| status.posture.reasons.iter().any(is_alarm);
     all_say(&mut bed, "that the follower cannot write", has_alarm);
-    for (index, warning) in [(boss.index, "Do not stop"), (follower, "before you stop it, run")] {
+    for (index, warning) in [(boss.index, "Do not stop"), (follower, "Before you stop")] {
         let (_, said) = ctl(&bed, index, &["drain", "--dry-run"]);
         assert!(said.contains(warning), "{said}");
     }
@@ -101,6 +101,7 @@ fn new_credentials_can_be_checked_before_they_are_installed() {
             .expect("it runs");
         let said = String::from_utf8([output.stdout, output.stderr].concat()).expect("text");
         assert!(output.status.code() == Some(status) && said.contains(wanted), "{said}");
+        assert!(!said.contains("bossctl reload"), "{said}");
     }
 }
 

@@ -75,8 +75,8 @@ fn answers(address: SocketAddr, method: &str, path: &str, status: u16) {
     });
 }
 
-/// Lets `bossctl store check` try out a store, which must keep its word.
-fn keeps_its_word(directory: &Path, address: &str, credentials: Option<&str>) {
+/// Lets `bossctl store check` try out a store, which must keep its word. Returns the output.
+fn keeps_its_word(directory: &Path, address: &str, credentials: Option<&str>) -> String {
     let mut command = Command::new(bossctl());
     command.args(["store", "check", "--address", address]).env("BOSSD", bossd());
     if let Some(text) = credentials {
@@ -92,6 +92,7 @@ fn keeps_its_word(directory: &Path, address: &str, credentials: Option<&str>) {
     let said = [output.stdout, output.stderr].concat();
     let said = String::from_utf8_lossy(&said);
     assert!(output.status.success() && said.contains("can be a witness"), "{said}");
+    said.into_owned()
 }
 
 /// Lets the boss of two servers die. The other one must take over and stay boss by the store.
@@ -265,7 +266,9 @@ fn an_etcd_with_users_names_what_the_credentials_lack() {
 
 #[test]
 fn a_user_works_while_etcd_switches_authentication_on_and_off() {
-    let Some((_etcd, address)) = start_etcd(&["--bcrypt-cost=4"]) else { return };
+    let Some((etcd, address)) = start_etcd(&["--bcrypt-cost=4"]) else { return };
+    let said = keeps_its_word(etcd.path(), &address, Some("user = root\npassword = guess"));
+    assert!(said.contains("they were not tested"), "{said}");
     let place = Place::parse(&address).expect("an address");
     let server = place.host().parse().expect("an IP address");
     let order = |path: &str, headers: &str, body: &str| {
@@ -289,6 +292,7 @@ fn a_user_works_while_etcd_switches_authentication_on_and_off() {
         assert_eq!(client.read().await, Ok(None));
         order("enable", "", "{}");
         assert_eq!(read().await, Ok(None));
+        assert!(!client.ignores_credentials());
         let login = order("authenticate", "", root);
         let token = login.split('"').skip_while(|it| *it != "token").nth(2).expect("a token");
         order("disable", &format!("Authorization: {token}\r\n"), "{}");
