@@ -6,6 +6,7 @@
 mod alarm;
 mod apply_reload;
 mod effects;
+mod events;
 mod executor;
 mod paint;
 mod peer_frames;
@@ -38,12 +39,13 @@ use super::look_ups::LookUps;
 use super::orders::{ClusterCommand, Forwards};
 use super::peers::{PeerEvent, Peers, is_stop};
 use super::says::Says;
-use super::store::{StoreMember, StoreNews};
+use super::store::StoreMember;
 use super::view::picture::{Background, Picture};
 use super::view::reports::Reports;
 use crate::state::directory::{Storage, StorageEvent};
 use crate::tls::TlsMaterial;
-use apply_reload::{CheckedFiles, Reloading};
+use apply_reload::Reloading;
+use events::{DriverEvent, EventSources};
 use peer_frames::{BETWEEN_IGNORED, IGNORED_LINES};
 
 use crate::clock::{self, AlarmTimer};
@@ -154,18 +156,6 @@ pub struct Driver {
     pub(super) end: Option<u8>,
 }
 
-enum DriverEvent {
-    Peer(PeerEvent),
-    Executor(Option<ToElector>),
-    Storage(StorageEvent),
-    Operator(Request),
-    Reload(ReloadRequest),
-    Checked(CheckedFiles),
-    CleanedUp(bool),
-    Store(StoreNews),
-    Time,
-}
-
 impl Driver {
     pub fn new(
         node: Node,
@@ -246,12 +236,13 @@ impl Driver {
 
     /// Runs until the node has left or cannot continue. Returns the exit status. The executor
     /// counts as gone when its channel closes or when its end is signalled, whichever comes first.
-    pub async fn run(mut self, mut executor: mpsc::Receiver<ToElector>, mut life: Signal) -> u8 {
+    pub async fn run(mut self, executor: mpsc::Receiver<ToElector>, life: Signal) -> u8 {
         let (me, cluster) = (self.background.me(), self.background.cluster());
         info!(message_id = journal::STARTED, "{me} of cluster {cluster} is up");
         self.executor.send(ToExecutor::Serving);
         self.executor_watch.heard(clock::now());
-        let (cleaned, mut cleanings) = mpsc::unbounded_channel();
+        let (cleaned, cleanings) = mpsc::unbounded_channel();
+        let mut sources = EventSources::new(executor, life, cleanings);
         loop {
             self.finish_iteration();
             if let Some(status) = self.end {
@@ -272,20 +263,7 @@ impl Driver {
                 error!(message_id = journal::SYSTEM_REFUSES, "timerfd: {error}: {what}");
                 return sysexits::SYSTEM;
             }
-            let gone = self.background.executor_gone;
-            let event = tokio::select! {
-                biased;
-                _ = self.alarm.fired() => DriverEvent::Time,
-                Some(event) = self.storage_events.recv() => DriverEvent::Storage(event),
-                Some(news) = self.store.next() => DriverEvent::Store(news),
-                message = executor.recv(), if !gone => DriverEvent::Executor(message),
-                _ = life.recv(), if !gone => DriverEvent::Executor(None),
-                Some(event) = self.peer_events.recv() => DriverEvent::Peer(event),
-                Some(success) = cleanings.recv() => DriverEvent::CleanedUp(success),
-                Some(checked) = self.reloading.checked.recv() => DriverEvent::Checked(checked),
-                Some(request) = self.reloads.recv() => DriverEvent::Reload(request),
-                Some(request) = self.operators.recv() => DriverEvent::Operator(request),
-            };
+            let event = self.next_event(&mut sources).await;
             self.turn = clock::now();
             if !matches!(event, DriverEvent::Time) {
                 // After a pause, another event can come before that of the timer, which is then set

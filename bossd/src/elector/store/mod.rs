@@ -15,6 +15,7 @@ mod trial;
 
 use std::io;
 use std::sync::Arc;
+use std::task::{Context, Poll};
 
 use control::interface::{Refusal, RefusalKind};
 use election::{ClusterState, Effect, Moment, Node, NodeId, Proxy, Span, Standing};
@@ -98,9 +99,12 @@ impl StoreMember {
         })
     }
 
-    /// Returns the next news of the thread. It can be cancelled without a loss.
-    pub(in crate::elector) async fn next(&mut self) -> Option<StoreNews> {
-        self.news.recv().await
+    /// Returns the next news of the thread.
+    pub(in crate::elector) fn poll_news(
+        &mut self,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<StoreNews>> {
+        self.news.poll_recv(context)
     }
 
     /// Follows the list of members. `text` returns how the record at an address is written and read.
