@@ -76,6 +76,10 @@ pub fn differing_keys(a: &str, b: &str) -> Vec<String> {
 /// Like [`differing_keys`], with the values in `a` and `b`; `None` if that text lacks the key. For
 /// a member that only one text has, the value is its address.
 pub fn differences(a: &str, b: &str) -> Vec<(String, Option<String>, Option<String>)> {
+    // The usual case, which each status asks for.
+    if a == b {
+        return Vec::new();
+    }
     let (a, b) = (entries(a), entries(b));
     let mut differing: Vec<_> = a
         .keys()

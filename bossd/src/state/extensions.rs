@@ -69,7 +69,9 @@ pub fn decode<T: for<'de> Deserialize<'de>>(bytes: &[u8]) -> Result<(T, Extensio
 
 /// Encodes with postcard. Cannot fail, because our types have no maps of unknown length.
 pub fn to_bytes<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
-    postcard::to_stdvec(value).expect("plain data is always encodable into memory")
+    // With room for the messages of each heartbeat, which would otherwise grow several times.
+    postcard::to_io(value, Vec::with_capacity(64))
+        .expect("plain data is always encodable into memory")
 }
 
 /// Decodes the value of one extension.
