@@ -15,7 +15,7 @@ use election::Span;
 use nix::libc::O_NONBLOCK;
 use nix::sys::inotify::{AddWatchFlags, InitFlags, Inotify, InotifyEvent, WatchDescriptor};
 
-use super::super::pause;
+use super::super::Rest;
 use super::super::program::one_line;
 use super::waits::{OnThread, Readable};
 use super::{CheckSource, Look};
@@ -30,6 +30,7 @@ pub(super) struct WatchedFile {
     reading: OnThread<(Option<WatchedPlace>, Look)>,
     /// The time until the next look without an event.
     again: Span,
+    rest: Rest,
 }
 
 struct Events {
@@ -48,7 +49,7 @@ impl WatchedFile {
     pub(super) fn new(path: &Path, interval: Span) -> Self {
         let path = path.to_owned();
         let (events, reading) = (Events::new().ok(), OnThread::new());
-        Self { path, interval, events, place: None, reading, again: interval }
+        Self { path, interval, events, place: None, reading, again: interval, rest: Rest::new() }
     }
 }
 
@@ -72,7 +73,7 @@ impl CheckSource for WatchedFile {
     async fn change(&mut self) {
         tokio::select! {
             () = self.event() => {}
-            () = pause(self.again) => {}
+            () = self.rest.take(self.again) => {}
         }
     }
 }

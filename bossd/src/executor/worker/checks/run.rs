@@ -46,7 +46,7 @@ pub(super) async fn repeat(
         held = still_there(held).await;
         let look = if held.is_empty() {
             let (run, is_reported) =
-                run_once(program, check, spared, &mut reporter, &mut stop).await;
+                run_once(program, check, spared, &rest, &mut reporter, &mut stop).await;
             // A check that succeeds after it has started its service would hide that the service is dead.
             if run.had_orphans && run.outcome.is_ok() && !std::mem::replace(&mut has_warned, true) {
                 warn!(
@@ -80,6 +80,7 @@ async fn run_once(
     program: &WorkerProgram,
     check: &CheckConfig,
     spared: &Spared,
+    rest: &Rest,
     reporter: &mut CheckReporter,
     stop: &mut watch::Receiver<()>,
 ) -> (Run, bool) {
@@ -88,7 +89,7 @@ async fn run_once(
     let cut = async {
         tokio::select! {
             () = stopped(stop) => Interruption::Stop,
-            () = pause(check.timeout) => timeout,
+            () = rest.take(check.timeout) => timeout,
         }
     };
     let goes_on = async {
