@@ -7,7 +7,7 @@
 //! of the first release does not ask, and is acknowledged as before.
 //!
 //! A lost frame would now be sent again only after the longer delay. [`super::channel`] prevents that
-//! with probes. The first release sends none, so it repeats a lost frame 75 ms later than it used to.
+//! with probes. The first release sends none, so it repeats a lost frame 85 ms later than it used to.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,9 +17,9 @@ use quinn::{AckFrequencyConfig, ConnectError, ConnectionId, Side, VarInt};
 use quinn_proto::coding::Codec as _;
 use quinn_proto::transport_parameters::TransportParameters;
 
-/// Longer than the heartbeat of the profile `lan`, and short enough for several retransmissions
-/// within the idle timeout.
-const ACK_DELAY_MS: u32 = 100;
+/// Longer than the heartbeats of the profiles `lan` and `pair`, and short enough for several
+/// retransmissions within the idle timeout.
+const ACK_DELAY_MS: u32 = 110;
 /// The delay of QUIC by default.
 pub(super) const USUAL_ACK_DELAY: Duration = Duration::from_millis(25);
 /// The transport parameter with the longest delay, in milliseconds.
@@ -98,4 +98,20 @@ fn append(list: &mut Vec<u8>, id: VarInt, value: &[u8]) -> Option<()> {
     VarInt::try_from(value.len()).ok()?.encode(list);
     list.extend_from_slice(value);
     Some(())
+}
+
+#[cfg(test)]
+mod tests {
+    use election::{Profile, Span, Timing};
+
+    use super::*;
+
+    /// With equal times, the timer of the acknowledgement often fires first.
+    #[test]
+    fn the_next_heartbeat_is_due_before_the_acknowledgement_of_a_reply() {
+        for profile in [Profile::Fast, Profile::Lan, Profile::Pair] {
+            let delay = Span::from_millis(ACK_DELAY_MS.into());
+            assert!(Timing::of(profile).heartbeat < delay, "{profile:?}");
+        }
+    }
 }
