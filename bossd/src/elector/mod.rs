@@ -38,7 +38,7 @@ use tokio::task::AbortHandle;
 use tracing::error;
 
 use self::keepers::lost_state::LostState;
-use self::peers::{PeerAddress, PeerSettings, Peers};
+use self::peers::{KeepAlive, PeerAddress, PeerSettings, Peers};
 use self::start_error::{ElectorStartError, system};
 use self::store::{Helpers, Programs, StoreMember};
 use self::view::picture::Background;
@@ -397,6 +397,7 @@ fn peer_settings(
         founds: stored.hard.state.members.has_vote(&stored.node),
         tls: start.tls.clone(),
         reset_secret: dir.reset_secret(),
+        keep_alive: KeepAlive::for_lease(stored.hard.state.timing.lease),
         canonical: config.cluster.canonical.clone(),
         copy: None,
         unborn: stored.hard.state.is_unborn(),

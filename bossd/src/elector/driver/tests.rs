@@ -23,7 +23,7 @@ use crate::elector::orders::MemberWarnings;
 use crate::elector::peers::health::{Health, HealthAlarm};
 use crate::elector::peers::presence::{Absence, PresenceReport, RecordedChange};
 use crate::elector::peers::wire::{self, Certificate, CertificateDetails, kind};
-use crate::elector::peers::{Frame, PeerSettings};
+use crate::elector::peers::{Frame, KeepAlive, PeerSettings};
 use crate::elector::view::explain::tests::{background, restarted_node, snapshot};
 use crate::elector::view::reports::reports;
 use crate::ipc::RoleOrder;
@@ -57,6 +57,7 @@ fn peer_settings(me: &str, listen: SocketAddr, authority: &Authority) -> PeerSet
         founds: true,
         tls: authority.issue("web", me),
         reset_secret: [7; 32],
+        keep_alive: KeepAlive::for_lease(Span::from_secs(1)),
         canonical: String::new(),
         copy: None,
         unborn: false,

@@ -50,7 +50,11 @@ pub(super) async fn dial(
     shared.socket.send_from(to, from);
     let dialled = shared
         .endpoint
-        .connect_with(transport::client(&shared.tls), to, &identity.dns_name())
+        .connect_with(
+            transport::client(&shared.tls, shared.settings.keep_alive),
+            to,
+            &identity.dns_name(),
+        )
         .map_err(|error| Setback::Failed(format!("cannot dial {name} at {to}: {error}")))?
         .await;
     peer.note_answer(!matches!(dialled, Err(ConnectionError::TimedOut)));

@@ -28,7 +28,8 @@ pub(super) async fn handshake(
     let tokens = shared.joining.get().map(|joining| joining.tokens.known());
     let Some(tokens) = tokens.filter(|tokens| !tokens.is_empty()) else { return incoming.await };
     let address = incoming.remote_address();
-    let server = transport::server_with(shared.tls.live().for_one_handshake(tokens));
+    let crypto = shared.tls.live().for_one_handshake(tokens);
+    let server = transport::server_with(crypto, shared.settings.keep_alive);
     let connected = incoming.accept_with(server.into())?.await;
     if let Err(ConnectionError::TransportError(error)) = &connected
         && let Some((_, why)) = error.reason.split_once(TOKEN_REFUSED)

@@ -66,7 +66,7 @@ pub use self::hello::MAX_CANONICAL;
 pub use self::setback::{STOPS, certificate_trouble, is_stop};
 pub use self::settings::{PeerAddress, PeerSettings};
 pub use self::state::{QUEUE_BYTES, QUEUE_FRAMES, Reach};
-pub use self::transport::{IDLE_TIMEOUT, KEEP_ALIVE};
+pub use self::transport::{IDLE_TIMEOUT, KeepAlive};
 pub(in crate::elector) use self::way::{by_route, not_virtual, own_addresses};
 pub use crate::tls::identity::{ClusterKind, cluster_id, cluster_ids, fingerprint};
 pub use crate::tls::material::{
@@ -184,7 +184,8 @@ impl Peers {
         settings.check()?;
         let tls = Tls::new(&settings.tls)?;
         let listen = settings.listen;
-        let (endpoint, socket) = transport::bind(listen, &settings.reset_secret, &tls)
+        let server = transport::server(&tls, settings.keep_alive);
+        let (endpoint, socket) = transport::bind(listen, &settings.reset_secret, server)
             .map_err(|source| PeerError::Listen { listen, source })?;
         let members = settings.members.clone();
         let shared = Arc::new(PeerLayer {
@@ -231,7 +232,7 @@ impl Peers {
     /// Sends a frame of at most [`MAX_DATAGRAM`] bytes as a datagram, which may be lost.
     pub fn send_datagram(&self, to: &str, frame: &Frame) -> Result<(), FrameError> {
         let bytes = frame.to_datagram()?;
-        if let Some(peer) = self.shared.peer(to) {
+        if let Some(peer) = self.shared.roster().peers.get(to) {
             peer.state.send_datagram(bytes);
         }
         Ok(())
@@ -300,7 +301,8 @@ impl Peers {
     pub fn renew(&self, material: &TlsMaterial, cluster_ids: &[u128]) -> Result<(), TlsError> {
         self.shared.tls.renew(Live::of(material)?);
         self.shared.set_cluster_ids(cluster_ids);
-        self.shared.endpoint.set_server_config(Some(transport::server(&self.shared.tls)));
+        let server = transport::server(&self.shared.tls, self.shared.settings.keep_alive);
+        self.shared.endpoint.set_server_config(Some(server));
         for peer in self.shared.roster().peers.values() {
             if peer.state.end_unless(|connection| self.shared.trusts(connection), DISTRUSTED) {
                 info!("{}: reconnecting, because {DISTRUSTED}", peer.state.name);

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 
 use control::identity::Identity;
 
-use super::{MAX_CANONICAL, PeerError};
+use super::{KeepAlive, MAX_CANONICAL, PeerError};
 use crate::elector::look_ups::LookUps;
 use crate::tls::TlsMaterial;
 
@@ -30,6 +30,8 @@ pub struct PeerSettings {
     pub tls: TlsMaterial,
     /// Stored in the state directory, so that peers notice a restart of this node at once.
     pub reset_secret: [u8; 32],
+    /// For the lease at the start. Another one needs a restart to have an effect here.
+    pub keep_alive: KeepAlive,
     /// The cluster-wide part of the file in its canonical form, at most [`MAX_CANONICAL`] bytes.
     pub canonical: String,
     /// The same of the copy of the settings, if this node has lost its state directory and starts

@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use election::Span;
 use quinn::crypto::rustls::QuicServerConfig;
 use quinn::{ClientConfig, Endpoint, EndpointConfig, ServerConfig, TransportConfig, VarInt};
 use quinn_proto::HashedConnectionIdGenerator;
@@ -18,11 +19,35 @@ use super::runtime::QuicRuntime;
 use super::socket::Socket;
 use super::tls::Tls;
 
+/// How long a connection without heartbeats, such as one between two followers, stays silent. Each
+/// keep-alive wakes both ends twice. But the longer the silence, the shorter is the pause of a host that
+/// ends the connection.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct KeepAlive(Duration);
+
+impl KeepAlive {
+    /// Returns the longest silence with which a connection outlasts each pause that this lease does.
+    pub fn for_lease(lease: Span) -> Self {
+        let left = IDLE_TIMEOUT.saturating_sub(Duration::from_nanos(lease.as_nanos()));
+        Self(left.clamp(SHORTEST_SILENCE, LONGEST_SILENCE))
+    }
+
+    /// The node that has dialled sends a keep-alive after this time without packets.
+    pub fn after_dialling(self) -> Duration {
+        self.0
+    }
+
+    /// The same for the other node. In a local network, it sends one only after a loss.
+    fn after_accepting(self) -> Duration {
+        self.0 + LATER
+    }
+}
+
 /// Binds the endpoint and its socket.
 pub(super) fn bind(
     listen: SocketAddr,
     reset_secret: &[u8; 32],
-    tls: &Tls,
+    server: ServerConfig,
 ) -> io::Result<(Endpoint, Arc<Socket>)> {
     let socket = Arc::new(Socket::bind(listen)?);
     // A restarted node answers packets for its previous process with a reset. This needs a fixed
@@ -38,20 +63,20 @@ pub(super) fn bind(
     config.cid_generator(move || Box::new(HashedConnectionIdGenerator::from_key(id_key)));
     let below = Arc::clone(&socket);
     let runtime = Arc::new(QuicRuntime::default());
-    let endpoint = Endpoint::new_with_abstract_socket(config, Some(server(tls)), below, runtime)?;
+    let endpoint = Endpoint::new_with_abstract_socket(config, Some(server), below, runtime)?;
     Ok((endpoint, socket))
 }
 
 /// Returns the configuration for incoming connections.
-pub(super) fn server(tls: &Tls) -> ServerConfig {
-    server_with(Arc::clone(&tls.live().server))
+pub(super) fn server(tls: &Tls, keep_alive: KeepAlive) -> ServerConfig {
+    server_with(Arc::clone(&tls.live().server), keep_alive)
 }
 
 /// The same with another TLS configuration.
-pub(super) fn server_with(crypto: Arc<QuicServerConfig>) -> ServerConfig {
+pub(super) fn server_with(crypto: Arc<QuicServerConfig>, keep_alive: KeepAlive) -> ServerConfig {
     let mut server = ServerConfig::with_crypto(Arc::new(LateAcks(crypto)));
     server
-        .transport_config(transport(LATER_KEEP_ALIVE))
+        .transport_config(transport(keep_alive.after_accepting()))
         .migration(false)
         .max_incoming(MAX_INCOMING)
         .incoming_buffer_size(INCOMING_BUFFER)
@@ -60,9 +85,9 @@ pub(super) fn server_with(crypto: Arc<QuicServerConfig>) -> ServerConfig {
 }
 
 /// Returns the configuration for an outgoing connection.
-pub(super) fn client(tls: &Tls) -> ClientConfig {
+pub(super) fn client(tls: &Tls, keep_alive: KeepAlive) -> ClientConfig {
     let mut client = ClientConfig::new(Arc::new(LateAcks(Arc::clone(&tls.live().client))));
-    client.transport_config(transport(KEEP_ALIVE));
+    client.transport_config(transport(keep_alive.after_dialling()));
     client
 }
 
@@ -91,12 +116,12 @@ fn transport(keep_alive: Duration) -> Arc<TransportConfig> {
 /// QUIC closes a connection after this time without packets. Failures are detected earlier, by the
 /// election.
 pub const IDLE_TIMEOUT: Duration = Duration::from_secs(1);
-/// The node that has dialled sends a keep-alive after this time without packets. QUIC repeats a lost
-/// one twice within the idle timeout.
-pub const KEEP_ALIVE: Duration = Duration::from_millis(300);
-/// The same for the other node. It is longer than a keep-alive and its late acknowledgement together.
-/// So in a local network, this node sends one only after a loss.
-const LATER_KEEP_ALIVE: Duration = Duration::from_millis(500);
+/// For a long lease. A connection then outlasts a pause of 700 ms.
+const SHORTEST_SILENCE: Duration = Duration::from_millis(300);
+/// QUIC repeats a lost keep-alive twice before the idle timeout of the other end.
+const LONGEST_SILENCE: Duration = Duration::from_millis(500);
+/// Longer than the late acknowledgement of a keep-alive.
+const LATER: Duration = Duration::from_millis(200);
 /// The first retransmission of a handshake follows after three times this value. It is short
 /// because the servers are near each other.
 const INITIAL_RTT: Duration = Duration::from_millis(50);
@@ -111,3 +136,22 @@ const DATAGRAM_BUFFER: usize = 16 * 1024;
 const MAX_INCOMING: usize = 64;
 /// The data that can arrive for each of them in the meantime: a certificate chain and some more.
 const INCOMING_BUFFER: u64 = 16 * 1024;
+
+#[cfg(test)]
+mod tests {
+    use election::{Profile, Timing};
+
+    use super::*;
+
+    #[test]
+    fn only_a_profile_with_a_short_lease_has_fewer_keep_alives() {
+        use Profile::{Fast, Lan, Pair, Vm, Wan};
+        for (profile, ms) in [(Fast, 500), (Lan, 500), (Vm, 300), (Pair, 300), (Wan, 300)] {
+            let keep_alive = KeepAlive::for_lease(Timing::of(profile).lease);
+            assert_eq!(keep_alive.after_dialling().as_millis(), ms, "{profile:?}");
+            assert!(keep_alive.after_accepting() < IDLE_TIMEOUT, "{profile:?}");
+        }
+        let between = KeepAlive::for_lease(Span::from_millis(600));
+        assert_eq!(between.after_dialling(), Duration::from_millis(400));
+    }
+}

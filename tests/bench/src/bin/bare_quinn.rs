@@ -10,8 +10,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context, anyhow, bail};
-use bossd::elector::peers::{IDLE_TIMEOUT, KEEP_ALIVE};
+use bossd::elector::peers::{IDLE_TIMEOUT, KeepAlive};
 use control::identity::Identity;
+use election::{Profile, Timing};
 use quinn::crypto::rustls::{QuicClientConfig, QuicServerConfig};
 use quinn::{
     ClientConfig, Connection, Endpoint, EndpointConfig, ServerConfig, TokioRuntime,
@@ -153,7 +154,9 @@ fn transport() -> anyhow::Result<Arc<TransportConfig>> {
     let mut transport = TransportConfig::default();
     transport
         .max_idle_timeout(Some(IDLE_TIMEOUT.try_into()?))
-        .keep_alive_interval(Some(KEEP_ALIVE))
+        .keep_alive_interval(Some(
+            KeepAlive::for_lease(Timing::of(Profile::Lan).lease).after_dialling(),
+        ))
         .initial_rtt(Duration::from_millis(50))
         .max_concurrent_bidi_streams(VarInt::from_u32(1))
         .max_concurrent_uni_streams(VarInt::from_u32(1))

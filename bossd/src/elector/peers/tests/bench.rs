@@ -3,14 +3,14 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use election::Span;
+use election::{Profile, Span, Timing};
 use quinn::crypto::rustls::QuicClientConfig;
 use quinn::{Connection, Endpoint, RecvStream};
 use tokio::sync::{mpsc, oneshot};
 
 use super::super::hello::{self, HELLO, Hello, WELCOME};
 use super::super::tls::Tls;
-use super::super::{PeerAddress, PeerEvent, PeerSettings, Peers, transport};
+use super::super::{KeepAlive, PeerAddress, PeerEvent, PeerSettings, Peers, transport};
 use crate::clock;
 use crate::testing::free_address;
 use crate::tls::authority::Authority;
@@ -52,6 +52,7 @@ impl Cluster {
             founds: true,
             tls: self.authority.issue("web", me),
             reset_secret: [7; 32],
+            keep_alive: keep_alive(),
             canonical: "[timing]\nprofile = lan\n".to_owned(),
             copy: None,
             unborn: false,
@@ -175,8 +176,9 @@ impl Raw {
         server_name: &str,
     ) -> Self {
         let tls = Tls::new(material).expect("sound material");
-        let (endpoint, _) = transport::bind(from, &[1; 32], &tls).expect("a free port");
-        let dialled = endpoint.connect_with(transport::client(&tls), to, server_name);
+        let server = transport::server(&tls, keep_alive());
+        let (endpoint, _) = transport::bind(from, &[1; 32], server).expect("a free port");
+        let dialled = endpoint.connect_with(transport::client(&tls, keep_alive()), to, server_name);
         let connection = within(dialled.expect("a good address")).await.expect("an answer");
         Self { _endpoint: endpoint, connection }
     }
@@ -264,3 +266,8 @@ pub(in super::super) async fn until(mut condition: impl FnMut() -> bool) {
 }
 
 const DEADLINE: Span = Span::from_secs(20);
+
+/// That of the default profile.
+fn keep_alive() -> KeepAlive {
+    KeepAlive::for_lease(Timing::of(Profile::Lan).lease)
+}
