@@ -20,6 +20,7 @@ use quinn_proto::transport_parameters::TransportParameters;
 /// Longer than the heartbeats of the profiles `lan` and `pair`, and short enough for several
 /// retransmissions within the idle timeout.
 const ACK_DELAY_MS: u32 = 110;
+pub(super) const ACK_DELAY: Duration = Duration::from_millis(ACK_DELAY_MS as u64);
 /// The delay of QUIC by default.
 pub(super) const USUAL_ACK_DELAY: Duration = Duration::from_millis(25);
 /// The transport parameter with the longest delay, in milliseconds.

@@ -26,9 +26,12 @@ use super::tls::Tls;
 pub struct KeepAlive(Duration);
 
 impl KeepAlive {
-    /// Returns the longest silence with which a connection outlasts each pause that this lease does.
+    /// Returns the longest silence with which a connection outlasts a pause as long as this lease, or the
+    /// shortest one if there is none.
     pub fn for_lease(lease: Span) -> Self {
-        let left = IDLE_TIMEOUT.saturating_sub(Duration::from_nanos(lease.as_nanos()));
+        // The silence begins with the late acknowledgement of the last keep-alive.
+        let needed = acks::ACK_DELAY + Duration::from_nanos(lease.as_nanos());
+        let left = IDLE_TIMEOUT.saturating_sub(needed);
         Self(left.clamp(SHORTEST_SILENCE, LONGEST_SILENCE))
     }
 
@@ -116,7 +119,7 @@ fn transport(keep_alive: Duration) -> Arc<TransportConfig> {
 /// QUIC closes a connection after this time without packets. Failures are detected earlier, by the
 /// election.
 pub const IDLE_TIMEOUT: Duration = Duration::from_secs(1);
-/// For a long lease. A connection then outlasts a pause of 700 ms.
+/// For a long lease. A connection then outlasts a pause of 590 ms.
 const SHORTEST_SILENCE: Duration = Duration::from_millis(300);
 /// QUIC repeats a lost keep-alive twice before the idle timeout of the other end.
 const LONGEST_SILENCE: Duration = Duration::from_millis(500);
@@ -146,12 +149,12 @@ mod tests {
     #[test]
     fn only_a_profile_with_a_short_lease_has_fewer_keep_alives() {
         use Profile::{Fast, Lan, Pair, Vm, Wan};
-        for (profile, ms) in [(Fast, 500), (Lan, 500), (Vm, 300), (Pair, 300), (Wan, 300)] {
+        for (profile, ms) in [(Fast, 500), (Lan, 490), (Vm, 300), (Pair, 300), (Wan, 300)] {
             let keep_alive = KeepAlive::for_lease(Timing::of(profile).lease);
             assert_eq!(keep_alive.after_dialling().as_millis(), ms, "{profile:?}");
             assert!(keep_alive.after_accepting() < IDLE_TIMEOUT, "{profile:?}");
         }
-        let between = KeepAlive::for_lease(Span::from_millis(600));
-        assert_eq!(between.after_dialling(), Duration::from_millis(400));
+        let between = KeepAlive::for_lease(Span::from_millis(500));
+        assert_eq!(between.after_dialling(), Duration::from_millis(390));
     }
 }
