@@ -355,7 +355,7 @@ async fn end_programs(
     });
 }
 
-/// A worker tells every two seconds that it is alive.
+/// A worker tells every second that it is alive.
 const TURN: Span = Span::from_millis(2_500);
 /// After as many turns without a sign of life, a worker hangs.
 const TURNS: u32 = 2;

@@ -150,6 +150,5 @@ fn handle(works: &mut [Box<dyn Work>], message: &ToWorker) {
 /// A thread ends after this time without work. Tokio uses its threads in turn, so with the default of
 /// ten seconds, one check in each second would keep all threads that the start has needed.
 const IDLE_THREAD: Duration = Duration::from_millis(1_500);
-/// How often the worker tells that it is alive, and reaps orphans that have ended. Each message wakes
-/// the executor.
-const BEAT: Span = Span::from_secs(2);
+/// How often the worker tells that it is alive, and reaps orphans that have ended.
+const BEAT: Span = Span::from_secs(1);
