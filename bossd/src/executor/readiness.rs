@@ -1,5 +1,5 @@
 //! Checks whether the hooks of this server are in order, before the first elector starts and every
-//! second or two after. So a repaired hook needs no restart. A member that never becomes boss needs
+//! second after. So a repaired hook needs no restart. A member that never becomes boss needs
 //! no hooks. The disk is read on a thread: a hook may be a link to a disk that does not answer, and
 //! the permit's loop must not wait for that.
 #![deny(clippy::disallowed_methods)]
@@ -28,9 +28,6 @@ const MOST_LISTED: usize = 512;
 /// How often the directory is read. All members should show a change soon, and a check takes less
 /// than a millisecond.
 const EVERY: Span = Span::from_secs(1);
-/// The same while the hooks are in order and this node has nothing to demote. A promote checks them
-/// itself.
-const EVERY_AT_REST: Span = Span::from_secs(2);
 /// If a check takes longer, the hooks count as not in order.
 const PATIENCE: Span = Span::from_secs(10);
 /// The longest that the first elector waits for the first check.
@@ -59,8 +56,6 @@ pub(super) struct Readiness {
     /// The cluster has made this server a voter, whatever its file says.
     is_made_voter: bool,
     may_set_addresses: bool,
-    /// How often hooks that are in order are checked.
-    every_in_order: Span,
 }
 
 /// What a check needs to read the hooks.
@@ -106,7 +101,6 @@ impl Readiness {
             began,
             is_made_voter: false,
             may_set_addresses: crate::sys::may_set_addresses(),
-            every_in_order: EVERY,
         }
     }
 
@@ -115,11 +109,6 @@ impl Readiness {
         if std::mem::replace(&mut self.is_made_voter, is_voter) != is_voter {
             self.check.hurry(Moment::default());
         }
-    }
-
-    /// Sets whether this node has nothing to demote. That takes effect after the next check.
-    pub(super) fn set_at_rest(&mut self, is_at_rest: bool) {
-        self.every_in_order = if is_at_rest { EVERY_AT_REST } else { EVERY };
     }
 
     /// Sets a new configuration, and checks its hooks soon.
@@ -257,9 +246,6 @@ impl Readiness {
                 Some(question.ask())
             });
             self.began = Some(now);
-            if self.is_in_order() {
-                self.check.put_off(now.plus(self.every_in_order));
-            }
         }
         if let Some(seen) = self.check.seen() {
             self.began = None;

@@ -129,7 +129,6 @@ impl Daemon {
     /// Tells a running elector what has changed on this node. Kills one that hangs: its permit is
     /// long over, and a new one can take part again.
     pub(super) fn look_after_elector(&mut self, now: Moment) {
-        self.readiness.set_at_rest(self.is_at_rest());
         let hangs = self.elector_watch.hangs(now).filter(|_| self.serving);
         let Some(elector) = &mut self.elector else { return };
         if let Some(hangs) = hangs {

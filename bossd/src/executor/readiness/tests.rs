@@ -103,27 +103,3 @@ fn a_node_with_a_surviving_hook_process_is_not_ready_until_it_ends() {
     left.wait().expect("ours");
     assert_eq!(told(&mut readiness, at(6_000)), Ok(()));
 }
-
-#[test]
-fn only_a_node_at_rest_whose_hooks_are_in_order_checks_them_less_often() {
-    for (is_at_rest, is_in_order, pause_ms) in
-        [(true, true, 2_000), (false, true, 1_000), (true, false, 1_000)]
-    {
-        let bench = Bench::new();
-        bench.hook("10-a", ":");
-        if !is_in_order {
-            std::fs::write(bench.path("hooks.d/10-a"), "").expect("our own file");
-        }
-        let config = bench.environment().config.clone();
-        let mut readiness = Readiness::new(config, None, Survivors::default());
-        readiness.set_at_rest(is_at_rest);
-        assert_eq!(told(&mut readiness, at(1)).is_ok(), is_in_order);
-        readiness.look_again(at(5_000));
-        while readiness.began.is_some() {
-            std::thread::yield_now();
-            readiness.look_again(at(5_000));
-        }
-        let is_due = [pause_ms - 1, pause_ms].map(|ms| readiness.check.is_due(at(5_000 + ms)));
-        assert_eq!(is_due, [false, true], "at rest: {is_at_rest}, in order: {is_in_order}");
-    }
-}

@@ -44,7 +44,7 @@ fn all_members_tell_the_trouble_of_one_within_two_seconds() {
     all_tell(&bed, &Trouble { index: one, reason, level: Level::Degraded, why_not: "disk" });
     mends(&bed, one);
 
-    // A change of the hooks is noticed at the next check, within two seconds. The trouble begins when
+    // A change of the hooks is noticed at the next check, within a second. The trouble begins when
     // the member refuses them.
     let job = bed.node(other).dir.join("hooks.d/50-job");
     fs::set_permissions(&job, Permissions::from_mode(0o777)).expect("our own file");
