@@ -42,8 +42,9 @@ async fn pause(span: Span) {
     tokio::time::sleep(Duration::from_nanos(span.as_nanos())).await;
 }
 
-/// The timer for the waits between the turns of work that repeats. Tokio's timer, which [`pause`] uses,
-/// wakes the thread twice if it is 64 ms or more away. It serves only if no descriptor is left.
+/// The timer for the waits and time limits of work that repeats. It runs on during a suspend. Tokio's
+/// timer, which [`pause`] uses, wakes the thread twice if it is 64 ms or more away. It serves only if no
+/// descriptor is left.
 struct Rest(Option<AlarmTimer>);
 
 impl Rest {
