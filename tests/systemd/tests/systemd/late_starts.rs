@@ -60,7 +60,9 @@ fn an_urgent_demote_cancels_the_queued_start_of_a_unit_that_is_not_recorded() {
 }
 
 /// The stop of an inactive unit waits for a service that does not follow the boss, and ends slowly.
+/// The socket ends first: its stop would wait for that of its service, and it would stay active.
 const WAITING_STOP: &str = "cd /etc/systemd/system
+systemctl stop job.socket
 printf '[Unit]\\nAfter=job.service\\n[Service]\\nExecStart=sleep 86419\\n' >slow.service
 printf 'KillSignal=SIGCONT\\nTimeoutStopSec=infinity\\n' >>slow.service
 systemctl start slow.service
@@ -78,8 +80,12 @@ fn a_planned_demote_does_not_take_a_queued_stop_for_a_start() {
     assert!(promoted.success, "{}", promoted.text);
     machine.done(WAITING_STOP);
     // Its order uses up the time, except for one look. A slow machine may need more for that.
-    let demotes = |_| call(machine, "demote", "BOSS_DEADLINE_MS=2000").success;
-    assert!((0..5).any(demotes), "nothing runs, and nothing would start");
+    let failure = |_| {
+        let demoted = call(machine, "demote", "BOSS_DEADLINE_MS=2000");
+        (!demoted.success).then_some(demoted.text)
+    };
+    let failures: Vec<_> = (0..5).map_while(failure).collect();
+    assert!(failures.len() < 5, "nothing runs, and nothing would start: {failures:?}");
     assert_ne!(machine.property("job.service", "Job"), "", "its stop still waits");
     machine.done("systemctl kill --signal=KILL slow.service");
 }
