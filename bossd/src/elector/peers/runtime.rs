@@ -1,38 +1,48 @@
 //! The runtime below QUIC: tokio, with timers that wake the thread only when they are due. QUIC moves
 //! the timer of a connection several times for each packet. With tokio's own timers, the thread wakes
 //! up for many of these moves, and once more before a timer that is 64 ms or more away.
+//!
+//! All connections share one timer of the system, which is set for the first of them. So the calls that
+//! set it do not grow with the members, and handshakes of strangers use up no descriptors.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::net::UdpSocket;
 use std::pin::Pin;
-use std::sync::Arc;
-use std::task::{Context, Poll, ready};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll, Waker};
 use std::time::{Duration, Instant};
 
 use election::Span;
 use quinn::{AsyncTimer, AsyncUdpSocket, Runtime, TokioRuntime};
+use tokio::task::JoinHandle;
 
 use crate::clock::{self, AlarmTimer};
 
-/// Each timer needs a descriptor. Any host can begin handshakes, and must not use up the descriptors
-/// with them. Further connections use tokio's timers.
-const MOST_TIMERS: usize = 64;
-
-#[derive(Debug, Default)]
+/// Each connection keeps its runtime, so this outlives all timers.
+#[derive(Debug)]
 pub(super) struct QuicRuntime {
-    /// Each [`QuicTimer`] holds a reference, so this counts them.
-    timers: Arc<()>,
+    timers: Arc<Timers>,
+    waking: JoinHandle<()>,
+}
+
+impl QuicRuntime {
+    /// Needs a running tokio runtime with IO.
+    pub(super) fn new() -> io::Result<Self> {
+        let timers = Arc::new(Timers { alarm: AlarmTimer::new()?, queue: Mutex::default() });
+        Ok(Self { waking: tokio::spawn(Arc::clone(&timers).wake_when_due()), timers })
+    }
+}
+
+impl Drop for QuicRuntime {
+    fn drop(&mut self) {
+        self.waking.abort();
+    }
 }
 
 impl Runtime for QuicRuntime {
     fn new_timer(&self, at: Instant) -> Pin<Box<dyn AsyncTimer>> {
-        if Arc::strong_count(&self.timers) <= MOST_TIMERS
-            && let Ok(alarm) = AlarmTimer::new()
-        {
-            let counted = Arc::clone(&self.timers);
-            return Box::pin(QuicTimer { alarm, due: at, armed: None, _counted: counted });
-        }
-        TokioRuntime.new_timer(at)
+        Box::pin(QuicTimer { timers: Arc::clone(&self.timers), due: at, place: None })
     }
 
     fn spawn(&self, future: Pin<Box<dyn Future<Output = ()> + Send>>) {
@@ -48,13 +58,89 @@ impl Runtime for QuicRuntime {
     }
 }
 
+/// The timers of all connections.
+#[derive(Debug)]
+struct Timers {
+    alarm: AlarmTimer,
+    queue: Mutex<Queue>,
+}
+
+impl Timers {
+    /// The alarm fires early after a suspend, and for a timer that was moved or dropped. So only the
+    /// clock tells which timers are due.
+    async fn wake_when_due(self: Arc<Self>) {
+        // The wait fails when tokio shuts down.
+        while self.alarm.fired().await.is_ok() {
+            let (mut queue, now) = (self.queue(), Instant::now());
+            queue.wake_until(now);
+            self.set_alarm(&mut queue, now);
+        }
+    }
+
+    fn set_alarm(&self, queue: &mut Queue, now: Instant) {
+        if let Some(due) = queue.new_alarm() {
+            let left = u64::try_from(due.saturating_duration_since(now).as_nanos()).unwrap_or(0);
+            self.alarm.set(clock::now().plus(Span::from_nanos(left))).expect("the time is valid");
+        }
+    }
+
+    fn queue(&self) -> MutexGuard<'_, Queue> {
+        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// The tasks that wait for a timer, in the order of their times.
+#[derive(Debug, Default)]
+struct Queue {
+    waiting: BTreeMap<Place, Waker>,
+    /// How many places were given out.
+    places: u64,
+    /// When the alarm fires; `None` if it is not set.
+    armed: Option<Instant>,
+}
+
+/// A time, and a number that tells equal times apart.
+type Place = (Instant, u64);
+
+impl Queue {
+    /// Gives up the `old` place, and returns one at the time `due`.
+    fn enter(&mut self, old: Option<Place>, due: Instant, task: &Waker) -> Place {
+        self.leave(old);
+        self.places += 1;
+        self.waiting.insert((due, self.places), task.clone());
+        (due, self.places)
+    }
+
+    fn leave(&mut self, place: Option<Place>) {
+        if let Some(place) = place {
+            self.waiting.remove(&place);
+        }
+    }
+
+    /// The alarm has fired.
+    fn wake_until(&mut self, now: Instant) {
+        self.armed = None;
+        while let Some(first) = self.waiting.first_entry().filter(|first| first.key().0 <= now) {
+            first.remove().wake();
+        }
+    }
+
+    /// Returns the time to which the alarm must be set now, or `None` if it can stay as it is.
+    fn new_alarm(&mut self) -> Option<Instant> {
+        let (&(due, _), _) = self.waiting.first_key_value()?;
+        if self.armed.is_some_and(|armed| armed <= due && due - armed <= EARLY) {
+            return None;
+        }
+        self.armed = Some(due);
+        self.armed
+    }
+}
+
 #[derive(Debug)]
 struct QuicTimer {
-    alarm: AlarmTimer,
+    timers: Arc<Timers>,
     due: Instant,
-    /// When `alarm` fires; `None` if it is not set.
-    armed: Option<Instant>,
-    _counted: Arc<()>,
+    place: Option<Place>,
 }
 
 impl AsyncTimer for QuicTimer {
@@ -62,75 +148,28 @@ impl AsyncTimer for QuicTimer {
         self.due = at;
     }
 
-    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
-        loop {
-            let (now, due) = (Instant::now(), self.due);
-            if now >= due {
-                return Poll::Ready(());
-            }
-            if !self.armed.is_some_and(|armed| armed <= due && due - armed <= EARLY) {
-                let left = Span::from_nanos(u64::try_from((due - now).as_nanos()).unwrap_or(0));
-                self.alarm.set(clock::now().plus(left)).expect("the time is valid");
-                self.armed = Some(due);
-            }
-            ready!(self.alarm.poll_fired(context)).expect("a timer can be read");
-            self.armed = None;
+    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
+        let Self { timers, due, place } = self.get_mut();
+        let (mut queue, now) = (timers.queue(), Instant::now());
+        if now >= *due {
+            queue.leave(place.take());
+            return Poll::Ready(());
         }
+        *place = Some(queue.enter(*place, *due, context.waker()));
+        timers.set_alarm(&mut queue, now);
+        Poll::Pending
     }
 }
 
-/// A timer that fires this much too early is not set anew. QUIC moves it by about this time between
+impl Drop for QuicTimer {
+    fn drop(&mut self) {
+        self.timers.queue().leave(self.place);
+    }
+}
+
+/// An alarm that fires this much too early is not set anew. QUIC moves a timer by less than this between
 /// receiving a packet and sending the answer.
-const EARLY: Duration = Duration::from_millis(5);
+const EARLY: Duration = Duration::from_millis(10);
 
 #[cfg(test)]
-mod tests {
-    use std::future::poll_fn;
-
-    use super::*;
-    use crate::testing::{alone, waits};
-
-    #[test]
-    fn a_timer_that_was_moved_does_not_wake_the_thread_at_the_old_time() {
-        alone(|| {
-            let waits = waits(async {
-                let begun = Instant::now();
-                let mut timer = QuicRuntime::default().new_timer(begun + Duration::from_millis(10));
-                poll_fn(|context| {
-                    let _ = timer.as_mut().poll(context);
-                    timer.as_mut().reset(begun + Duration::from_secs(10));
-                    assert!(timer.as_mut().poll(context).is_pending(), "it was moved");
-                    Poll::Ready(())
-                })
-                .await;
-                clock::pause(Span::from_millis(40)).await.expect("a timer");
-            });
-            // One until the pause is over. The first one ends at once, because tokio has a new timer.
-            assert!(waits <= 2, "{waits}");
-        });
-    }
-
-    #[test]
-    fn many_timers_take_a_limited_number_of_descriptors_and_all_fire() {
-        waits(async {
-            let (runtime, soon) = (QuicRuntime::default(), Instant::now() + EARLY);
-            let timers: Vec<_> = (0..2 * MOST_TIMERS).map(|_| runtime.new_timer(soon)).collect();
-            assert_eq!(Arc::strong_count(&runtime.timers) - 1, MOST_TIMERS);
-            for mut timer in timers {
-                poll_fn(|context| timer.as_mut().poll(context)).await;
-            }
-            assert_eq!(Arc::strong_count(&runtime.timers), 1);
-        });
-    }
-
-    #[test]
-    fn a_timer_that_was_moved_fires_at_the_new_time() {
-        waits(async {
-            let begun = Instant::now();
-            let mut timer = QuicRuntime::default().new_timer(begun + Duration::from_secs(3_600));
-            timer.as_mut().reset(begun + Duration::from_millis(5));
-            poll_fn(|context| timer.as_mut().poll(context)).await;
-            assert!(begun.elapsed() >= Duration::from_millis(5));
-        });
-    }
-}
+mod tests;

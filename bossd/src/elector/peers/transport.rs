@@ -65,7 +65,7 @@ pub(super) fn bind(
     let mut config = EndpointConfig::new(Arc::new(reset_key));
     config.cid_generator(move || Box::new(HashedConnectionIdGenerator::from_key(id_key)));
     let below = Arc::clone(&socket);
-    let runtime = Arc::new(QuicRuntime::default());
+    let runtime = Arc::new(QuicRuntime::new()?);
     let endpoint = Endpoint::new_with_abstract_socket(config, Some(server), below, runtime)?;
     Ok((endpoint, socket))
 }
