@@ -1,5 +1,6 @@
 //! Tests iterations of the loop with a real node, which has no connections.
 
+mod order;
 mod rest;
 mod says;
 
