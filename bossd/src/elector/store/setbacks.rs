@@ -15,6 +15,8 @@ pub(super) struct Setbacks {
     failure: Option<(Moment, String)>,
     /// When the last good answer came, and how long it took.
     success: Option<(Moment, Span)>,
+    /// When the first good answer came. Requests that left earlier may have waited for a name server.
+    first: Option<Moment>,
     longest: Span,
 }
 
@@ -33,7 +35,9 @@ impl Setbacks {
             self.failure = Some((now, why.clone()));
         } else {
             self.success = Some((now, sent.elapsed(now)));
-            self.longest = self.longest.max(sent.elapsed(now));
+            if self.first.get_or_insert(now).over_when_either(sent) {
+                self.longest = self.longest.max(sent.elapsed(now));
+            }
         }
     }
 
@@ -83,12 +87,14 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_that_was_given_up_counts_as_the_longest() {
+    fn an_answer_that_was_given_up_counts_as_the_longest_unless_it_is_one_of_the_first() {
         let mut setbacks = Setbacks::default();
-        setbacks.sent(at(0), 1);
-        setbacks.sent(at(1_000), 2);
-        setbacks.answered(at(1_050), 2, &StoreAnswer::Missing);
-        setbacks.answered(at(1_300), 1, &StoreAnswer::Missing);
-        assert_eq!(setbacks.longest(), Span::from_millis(1_300));
+        for (begun, id, longest) in [(0, 1, 0), (2_000, 3, 1_300)] {
+            setbacks.sent(at(begun), id);
+            setbacks.sent(at(begun + 1_000), id + 1);
+            setbacks.answered(at(begun + 1_050), id + 1, &StoreAnswer::Missing);
+            setbacks.answered(at(begun + 1_300), id, &StoreAnswer::Missing);
+            assert_eq!(setbacks.longest(), Span::from_millis(longest));
+        }
     }
 }
