@@ -24,7 +24,7 @@ impl CheckedStore {
     }
 
     pub(super) fn report(&self, findings: &Findings) -> String {
-        let Findings { used_by, figures, ignores_credentials } = findings;
+        let Findings { used_by, figures, ignores_credentials, is_permission_unknown } = findings;
         let mut text = String::from("store\n");
         let mut line = |label: &str, value: &str| {
             let _ = writeln!(text, "  {label:<22} {value}");
@@ -36,6 +36,13 @@ impl CheckedStore {
         }
         if *ignores_credentials {
             line("warning", "the store has authentication switched off, so they were not tested");
+        }
+        if *is_permission_unknown {
+            line(
+                "warning",
+                "the store has not shown whether this server may write the record. Try again, or look \
+                 at the permissions for its key",
+            );
         }
         if let Some(warning) = &self.expiry_warning {
             line("warning", warning);
@@ -135,6 +142,11 @@ mod tests {
     use super::*;
     use crate::args::StoreChecking;
 
+    fn findings(used_by: Option<&str>, figures: Figures) -> Findings {
+        let used_by = used_by.map(str::to_owned);
+        Findings { used_by, figures, ignores_credentials: false, is_permission_unknown: false }
+    }
+
     #[test]
     fn a_slow_store_needs_the_profile_for_pairs_or_a_longer_lease() {
         let needs = |profile, ms| correction(&Timing::of(profile), Span::from_millis(ms));
@@ -160,11 +172,7 @@ mod tests {
         ] {
             subject.in_use = in_use.map(str::to_owned);
             let figures = Figures { typical: time, longest: time, first: time, racers: 32 };
-            let report = subject.report(&Findings {
-                used_by: used_by.map(str::to_owned),
-                figures,
-                ignores_credentials: false,
-            });
+            let report = subject.report(&findings(used_by, figures));
             assert_eq!(report.contains("warning"), warning.is_some(), "{report}");
             assert!(report.contains(warning.unwrap_or_default()), "{report}");
         }
@@ -184,7 +192,7 @@ mod tests {
                 first: typical,
                 racers: 5,
             };
-            let findings = Findings { used_by: None, figures, ignores_credentials: false };
+            let findings = findings(None, figures);
             let report = subject.report(&findings);
             assert!(report.contains("only 5 of 32 writers"), "{report}");
             assert_eq!(subject.exit_status(&findings), status, "{report}");
@@ -201,8 +209,7 @@ mod tests {
         for (ms, warns) in [(900, false), (1_200, true)] {
             let [time, first] = [50, ms].map(Duration::from_millis);
             let figures = Figures { typical: time, longest: time, first, racers: 32 };
-            let report =
-                subject.report(&Findings { used_by: None, figures, ignores_credentials: false });
+            let report = subject.report(&findings(None, figures));
             assert_eq!(report.contains("Set lease = \"3s\""), warns, "{report}");
         }
     }

@@ -24,6 +24,8 @@ pub(super) struct Findings {
     pub(super) used_by: Option<String>,
     pub(super) figures: Figures,
     pub(super) ignores_credentials: bool,
+    /// The store's answers to a probe do not show whether this server may write the cluster's record.
+    pub(super) is_permission_unknown: bool,
 }
 
 impl CheckedStore {
@@ -101,13 +103,16 @@ impl CheckedStore {
         let figures = check(Rc::clone(&beside)).await.map_err(|unfit| unfit.to_string())?;
         // Without a configuration, the record may be that of another cluster.
         let is_own = used_by.is_some() && used_by == self.cluster;
-        match probe(&*beside, is_own.then_some(&record), Tries::Several).await {
-            ProbeResult::Forbidden(why) | ProbeResult::Unclear(why) => Err(why),
-            ProbeResult::IgnoresCondition => Err(Unfit::IgnoresCondition.to_string()),
-            ProbeResult::Passed | ProbeResult::NotBeside | ProbeResult::Impossible => {
-                Ok(Findings { used_by, figures, ignores_credentials })
+        let probed = probe(&*beside, is_own.then_some(&record), Tries::Several).await;
+        let is_permission_unknown = match probed {
+            ProbeResult::Forbidden(why) | ProbeResult::Unclear(why) => return Err(why),
+            ProbeResult::IgnoresCondition => return Err(Unfit::IgnoresCondition.to_string()),
+            ProbeResult::Passed => false,
+            ProbeResult::NotBeside | ProbeResult::Impossible => {
+                is_own && self.place.program().is_none()
             }
-        }
+        };
+        Ok(Findings { used_by, figures, ignores_credentials, is_permission_unknown })
     }
 }
 

@@ -67,6 +67,8 @@ pub const READER: &str = "reader";
 pub const RECORD_READER: &str = "record-reader";
 /// The access key that may write everything but the record.
 pub const CHECK_WRITER: &str = "check-writer";
+/// The same, and it gets 403 for a tag that no object can have.
+pub const NO_PROBER: &str = "no-prober";
 
 /// A running store. Dropping it ends it.
 #[derive(Debug)]
@@ -178,6 +180,11 @@ impl State {
             };
         }
         if is_from(READER) || is_from(RECORD_READER) || (is_from(CHECK_WRITER) && !is_of_check) {
+            return answer(403, "", b"");
+        }
+        let is_probe =
+            request.header("if-match").is_some_and(|tag| tag.trim_matches(['"', '0']).is_empty());
+        if is_from(NO_PROBER) && (!is_of_check || is_probe && present.is_some()) {
             return answer(403, "", b"");
         }
         let fits = match (request.header("if-match"), request.header("if-none-match")) {

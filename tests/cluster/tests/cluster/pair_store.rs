@@ -6,7 +6,7 @@ use std::os::unix::fs::PermissionsExt;
 
 use control::model::Status;
 use harness::certificate::issue_between;
-use harness::store::{CHECK_WRITER, Mood, RECORD_READER, StoreServer, TIE};
+use harness::store::{CHECK_WRITER, Mood, NO_PROBER, RECORD_READER, StoreServer, TIE};
 use harness::{Bed, until};
 
 use crate::hooks_under_fire::ctl;
@@ -86,9 +86,11 @@ fn new_credentials_can_be_checked_before_they_are_installed() {
     let (_store, bed, boss) = start();
     let node = bed.node(boss.index);
     let new = node.dir.join("new.key");
-    for (user, status, wanted) in
-        [(CHECK_WRITER, 1, "but not the record itself"), ("next", 0, "new.key")]
-    {
+    for (user, status, wanted) in [
+        (CHECK_WRITER, 1, "but not the record itself"),
+        (NO_PROBER, 0, "has not shown whether this server may write"),
+        ("next", 0, "new.key"),
+    ] {
         fs::write(&new, format!("aws_access_key_id = {user}\naws_secret_access_key = x\n"))
             .expect("written");
         fs::set_permissions(&new, fs::Permissions::from_mode(0o600)).expect("our own file");
@@ -102,6 +104,7 @@ fn new_credentials_can_be_checked_before_they_are_installed() {
         let said = String::from_utf8([output.stdout, output.stderr].concat()).expect("text");
         assert!(output.status.code() == Some(status) && said.contains(wanted), "{said}");
         assert!(!said.contains("bossctl reload"), "{said}");
+        assert_eq!(said.contains("has not shown"), user == NO_PROBER, "{said}");
     }
 }
 
