@@ -73,12 +73,12 @@ impl Timers {
         while self.alarm.fired().await.is_ok() {
             let (mut queue, now) = (self.queue(), Instant::now());
             queue.wake_until(now);
-            self.set_alarm(&mut queue, now);
+            self.set_alarm(&mut queue, None, now);
         }
     }
 
-    fn set_alarm(&self, queue: &mut Queue, now: Instant) {
-        if let Some(due) = queue.new_alarm() {
+    fn set_alarm(&self, queue: &mut Queue, moved: Option<Place>, now: Instant) {
+        if let Some(due) = queue.new_alarm(moved) {
             let left = u64::try_from(due.saturating_duration_since(now).as_nanos()).unwrap_or(0);
             self.alarm.set(clock::now().plus(Span::from_nanos(left))).expect("the time is valid");
         }
@@ -125,10 +125,13 @@ impl Queue {
         }
     }
 
-    /// Returns the time to which the alarm must be set now, or `None` if it can stay as it is.
-    fn new_alarm(&mut self) -> Option<Instant> {
-        let (&(due, _), _) = self.waiting.first_key_value()?;
-        if self.armed.is_some_and(|armed| armed <= due && due - armed <= EARLY) {
+    /// Returns the time to which the alarm must be set now, or `None` if it can stay as it is. Only
+    /// a timer that has just `moved` will probably move again. Another one, such as that of a keep-alive,
+    /// would wake the thread twice, which costs far more than the call.
+    fn new_alarm(&mut self, moved: Option<Place>) -> Option<Instant> {
+        let first @ (due, _) = *self.waiting.keys().next()?;
+        let early = if moved == Some(first) { EARLY } else { Duration::ZERO };
+        if self.armed.is_some_and(|armed| armed <= due && due - armed <= early) {
             return None;
         }
         self.armed = Some(due);
@@ -156,7 +159,7 @@ impl AsyncTimer for QuicTimer {
             return Poll::Ready(());
         }
         *place = Some(queue.enter(*place, *due, context.waker()));
-        timers.set_alarm(&mut queue, now);
+        timers.set_alarm(&mut queue, *place, now);
         Poll::Pending
     }
 }

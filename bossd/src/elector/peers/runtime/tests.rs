@@ -96,7 +96,7 @@ fn calls(connections: usize, moves: [u64; 2]) -> usize {
         for due in moves.map(|it| at + ms(it)) {
             for place in &mut places {
                 *place = Some(queue.enter(*place, due, Waker::noop()));
-                calls += usize::from(queue.new_alarm().is_some());
+                calls += usize::from(queue.new_alarm(*place).is_some());
                 assert!(queue.armed.is_some_and(|armed| at < armed && armed <= due));
             }
         }
@@ -113,5 +113,16 @@ fn a_heartbeat_sets_the_alarm_of_a_follower_once_and_that_of_a_boss_twice() {
     assert_eq!(calls(1, [received, sent]), 1);
     for followers in [1, 2, 30] {
         assert_eq!(calls(followers, [sent, received]), 2, "{followers}");
+    }
+}
+
+#[test]
+fn the_alarm_is_not_early_for_a_timer_that_has_not_moved() {
+    let (mut queue, begun) = (Queue::default(), Instant::now());
+    queue.enter(None, begun + ms(113), Waker::noop());
+    let mut place = None;
+    for (due, alarm) in [(110, 110), (117, 113)] {
+        place = Some(queue.enter(place, begun + ms(due), Waker::noop()));
+        assert_eq!(queue.new_alarm(place), Some(begun + ms(alarm)));
     }
 }
