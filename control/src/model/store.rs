@@ -12,7 +12,7 @@ pub struct StoreStatus {
     /// How long that answer took.
     #[serde(default)]
     pub took_ms: Option<u64>,
-    /// How long the slowest answer took since the elector has started.
+    /// How long the slowest answer took since the elector has started. A late first one may be left out.
     #[serde(default)]
     pub longest_ms: Option<u64>,
     /// When the store was last tested, in seconds since 1970.

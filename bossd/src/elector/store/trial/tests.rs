@@ -118,20 +118,25 @@ async fn new_files_are_refused_if_the_store_fails_after_the_first_read() {
     assert!(why.ends_with("try again"), "{why}");
 }
 
-/// It takes each write, except a probe, which gets this answer.
-struct Probed(Result<Swap, Failure>, std::cell::Cell<bool>);
+/// It takes each write, except a probe. It answers this many of them unclearly.
+#[derive(Default)]
+struct Probed {
+    unclear: std::cell::Cell<u32>,
+    exists: std::cell::Cell<bool>,
+}
 
 impl Store for Probed {
     async fn read(&self) -> Result<Option<Object>, Failure> {
-        Ok(self.1.get().then(|| Object { tag: "1".to_owned(), bytes: Vec::new() }))
+        Ok(self.exists.get().then(|| Object { tag: "1".to_owned(), bytes: Vec::new() }))
     }
 
     async fn swap(&self, expected: Option<&str>, _: &[u8]) -> Result<Swap, Failure> {
-        if expected == self.unused_tag() {
-            return self.0.clone();
+        if expected != self.unused_tag() {
+            self.exists.set(true);
+            return Ok(Swap::Done("1".to_owned()));
         }
-        self.1.set(true);
-        Ok(Swap::Done("1".to_owned()))
+        let unclear = self.unclear.replace(self.unclear.get().saturating_sub(1));
+        if unclear > 0 { Err(Failure::Unknown("502".to_owned())) } else { Ok(Swap::Changed) }
     }
 
     fn unused_tag(&self) -> Option<&'static str> {
@@ -140,17 +145,13 @@ impl Store for Probed {
 }
 
 #[tokio::test]
-async fn new_files_are_refused_if_only_the_probe_of_the_record_has_no_clear_answer() {
-    let answering = |is_clear| {
-        let unclear = Failure::Unknown("502".to_owned());
-        Probed(if is_clear { Ok(Swap::Changed) } else { Err(unclear) }, false.into())
-    };
-    let tried = async |beside, record| {
-        try_files(&answering(beside), &answering(record), Duration::from_millis(10)).await
-    };
-    assert_eq!(tried(true, true).await, Ok(()));
-    assert_eq!(tried(false, false).await, Ok(()), "a store may answer every probe so");
-    let why = tried(true, false).await.expect_err("the renewals could fail too");
+async fn new_files_are_refused_if_only_the_probes_of_the_record_have_no_clear_answer() {
+    let store = |unclear: u32| Probed { unclear: unclear.into(), ..Probed::default() };
+    let tried = async |beside, record, time| try_files(&store(beside), &store(record), time).await;
+    let (short, long) = (Duration::from_millis(10), Duration::from_secs(60));
+    assert_eq!(tried(0, 1, long).await, Ok(()), "the second answer is clear");
+    assert_eq!(tried(u32::MAX, u32::MAX, short).await, Ok(()), "a store may answer every probe so");
+    let why = tried(0, u32::MAX, short).await.expect_err("the renewals could fail too");
     assert!(why.contains("502") && why.ends_with("try again"), "{why}");
 }
 
