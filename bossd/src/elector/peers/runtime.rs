@@ -2,8 +2,8 @@
 //! the timer of a connection several times for each packet. With tokio's own timers, the thread wakes
 //! up for many of these moves, and once more before a timer that is 64 ms or more away.
 //!
-//! All connections share one timer of the system, which is set for the first of them. So the calls that
-//! set it do not grow with the members, and handshakes of strangers use up no descriptors.
+//! All connections share one timer of the system, which is set for the first of them. So handshakes of
+//! strangers use up no descriptors, and connections whose packets have arrived together need one call.
 
 use std::collections::BTreeMap;
 use std::io;

@@ -107,7 +107,7 @@ fn calls(connections: usize, moves: [u64; 2]) -> usize {
 }
 
 #[test]
-fn a_heartbeat_sets_the_alarm_of_a_follower_once_and_that_of_a_boss_twice() {
+fn a_follower_sets_the_alarm_once_and_a_boss_twice_if_its_answers_arrive_together() {
     // The late acknowledgement of what has arrived, and the probe for what was sent.
     let (received, sent) = (110, 117);
     assert_eq!(calls(1, [received, sent]), 1);
