@@ -103,9 +103,6 @@ pub enum StoreAnswer {
 pub struct StoreView {
     /// The time since the last answer that was not a failure.
     pub answered: Option<Span>,
-    /// How long that answer took, and the longest one of this elector's life.
-    pub took: Span,
-    pub longest: Span,
     /// Why the last request failed, or why the record has no vote.
     pub trouble: Option<String>,
     /// N10: the store has lost a promise or a write.

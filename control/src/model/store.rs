@@ -9,10 +9,10 @@ pub struct StoreStatus {
     /// The time since the last answer of the store; `None` before the first.
     #[serde(default)]
     pub answered_ms: Option<u64>,
-    /// How long that answer took.
+    /// How long the latest answer took, without a wait for a name server.
     #[serde(default)]
     pub took_ms: Option<u64>,
-    /// How long the slowest answer took since the elector has started. A late first one may be left out.
+    /// The same for the slowest answer since the elector has started.
     #[serde(default)]
     pub longest_ms: Option<u64>,
     /// When the store was last tested, in seconds since 1970.

@@ -43,8 +43,6 @@ impl Proxy {
             self.failures = Failures::default();
             self.view.trouble = None;
         }
-        self.view.took = sent.elapsed(now);
-        self.view.longest = self.view.longest.max(self.view.took);
         self.answered_at = Some(now);
         match answer {
             StoreAnswer::Missing => self.has_read(now, Found::Missing),

@@ -30,8 +30,15 @@ pub(super) struct Remote {
     /// `HOST:PORT`
     host: Rc<str>,
     look_ups: LookUps,
-    /// When the addresses were looked up last; `None` before the first answer.
-    looked_up: Rc<Cell<Option<Moment>>>,
+    /// `None` before the first answer of a name server.
+    looked_up: Rc<Cell<Option<LookedUp>>>,
+}
+
+/// When the addresses were looked up.
+#[derive(Clone, Copy)]
+struct LookedUp {
+    first: Moment,
+    last: Moment,
 }
 
 impl Remote {
@@ -47,6 +54,11 @@ impl Remote {
     /// Gives `client` what this one knows of the time of the store, if it is for the same `host`.
     pub(super) fn pass_time_to(&self, client: Client, host: &str) -> Client {
         if *self.host == *host { client.with_time_of(&self.client) } else { client }
+    }
+
+    /// Returns how long a request that has `begun` then has waited for the first addresses.
+    pub(super) fn waited_since(&self, begun: Moment) -> Span {
+        self.looked_up.get().map_or(Span::ZERO, |looked_up| begun.elapsed(looked_up.first))
     }
 
     /// A request has several kilobytes, so it is on the heap and not in each future that awaits it.
@@ -72,8 +84,8 @@ impl Remote {
     /// Starts a look-up if the last one is older than `age`.
     fn look_up_after(&self, age: Span) {
         let now = clock::now();
-        if self.looked_up.get().is_some_and(|at| at.plus(age).over_when_either(now)) {
-            self.looked_up.set(Some(now));
+        if self.looked_up.get().is_some_and(|it| it.last.plus(age).over_when_either(now)) {
+            self.note_look_up(now);
             let remote = self.clone();
             // The former addresses stay in use if this fails.
             spawn_local(async move { remote.look_up().await });
@@ -82,8 +94,13 @@ impl Remote {
 
     async fn look_up(&self) -> Result<(), String> {
         self.client.set_addresses(self.look_ups.addresses(&self.host).await?);
-        self.looked_up.set(Some(clock::now()));
+        self.note_look_up(clock::now());
         Ok(())
+    }
+
+    fn note_look_up(&self, last: Moment) {
+        let first = self.looked_up.get().map_or(last, |looked_up| looked_up.first);
+        self.looked_up.set(Some(LookedUp { first, last }));
     }
 }
 
@@ -127,7 +144,7 @@ mod tests {
             let client = Client::new(place, None, &::store::Authorities::default()).expect("valid");
             client.set_addresses(vec![address.parse().expect("an address")]);
             let remote = Remote::new(client, "store.example:9", look_ups);
-            remote.looked_up.set(Some(clock::now().minus(WHILE_IN_TROUBLE)));
+            remote.note_look_up(clock::now().minus(WHILE_IN_TROUBLE));
             let looks_up = LocalSet::new()
                 .run_until(async {
                     spawn_local(async move { remote.read().await });

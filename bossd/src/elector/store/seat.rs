@@ -14,7 +14,7 @@ use super::report::LoggedState;
 use super::rival::{LastRival, Rival};
 use super::setbacks::Setbacks;
 use super::signature::SignatureWait;
-use super::thread::{Origin, StoreResult, StoreWork};
+use super::thread::{Answered, Origin, StoreResult, StoreWork};
 use super::trial::{TrialResult, WriteTrial};
 use crate::elector::view::store_status::StoreFacts;
 use crate::tls::AuthorityId;
@@ -117,7 +117,7 @@ impl Seat {
     pub(super) fn handle(&mut self, node: &mut Node, result: StoreResult) {
         let now = clock::now();
         match result {
-            StoreResult::Answer(id, answer, origin) => {
+            StoreResult::Answer(Answered { id, answer, origin, look_up }) => {
                 if let Origin::Issued(issuer) = origin {
                     self.signature.answered(id, issuer);
                 }
@@ -131,7 +131,7 @@ impl Seat {
                 if self.last_write == Some(id) && matches!(answer, StoreAnswer::Failed { .. }) {
                     self.trial.repeat_soon(now);
                 }
-                self.setbacks.answered(now, id, &answer);
+                self.setbacks.answered(now, id, &answer, look_up);
                 self.look_at(node, &answer);
                 if let Some(proxy) = &mut self.proxy {
                     proxy.handle_answer(now, node, id, answer);
@@ -249,7 +249,6 @@ impl Seat {
     /// Returns what the status shows. `trouble` is what an operator has to correct first.
     pub(super) fn report(&mut self, now: Moment, trouble: Option<String>) -> StoreFacts {
         let mut view = self.proxy.as_ref().map_or_else(StoreView::default, |proxy| proxy.view(now));
-        view.longest = view.longest.max(self.setbacks.longest());
         let unknown = || self.fitness.trouble().map(str::to_owned);
         // A leader that uses the record writes it all the time.
         let refused = self.trial.trouble().or(self.probing.trouble()).or_else(|| self.expired());
@@ -263,6 +262,8 @@ impl Seat {
         self.failing_since = view.trouble.as_ref().map(since);
         let mut facts = StoreFacts {
             view,
+            took: self.setbacks.latest(),
+            longest: self.setbacks.longest(),
             unfit,
             cannot_write,
             is_missing: self.is_missing,

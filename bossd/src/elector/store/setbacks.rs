@@ -1,5 +1,5 @@
-//! Remembers how the latest requests to the store went. A trouble that is too short for the log can still end
-//! a lease, and then the log has to name it.
+//! Remembers how the latest requests to the store went, and how long they took. A trouble that is too short
+//! for the log can still end a lease, and then the log has to name it.
 
 use std::collections::VecDeque;
 
@@ -13,10 +13,10 @@ pub(super) struct Setbacks {
     /// The requests without an answer, with the time when they left. The oldest is first.
     open: VecDeque<(u64, Moment)>,
     failure: Option<(Moment, String)>,
-    /// When the last good answer came, and how long it took.
+    /// When the last good answer came, and how long the election has waited for it.
     success: Option<(Moment, Span)>,
-    /// When the first good answer came. Requests that left earlier may have waited for a name server.
-    first: Option<Moment>,
+    /// When the latest request with a good answer left, and how long the store took for it.
+    latest: (Moment, Span),
     longest: Span,
 }
 
@@ -28,20 +28,28 @@ impl Setbacks {
         self.open.push_back((id, now));
     }
 
-    pub(super) fn answered(&mut self, now: Moment, id: u64, answer: &StoreAnswer) {
+    /// `look_up` is the part of its time in which the request has waited for a name server.
+    pub(super) fn answered(&mut self, now: Moment, id: u64, answer: &StoreAnswer, look_up: Span) {
         let place = self.open.iter().position(|(open, _)| *open == id);
         let Some((_, sent)) = place.and_then(|place| self.open.remove(place)) else { return };
         if let StoreAnswer::Failed { why } = answer {
             self.failure = Some((now, why.clone()));
         } else {
             self.success = Some((now, sent.elapsed(now)));
-            if self.first.get_or_insert(now).over_when_either(sent) {
-                self.longest = self.longest.max(sent.elapsed(now));
+            let took = sent.elapsed(now).minus(look_up);
+            self.longest = self.longest.max(took);
+            if self.latest.0.over_when_either(sent) {
+                self.latest = (sent, took);
             }
         }
     }
 
-    /// Returns how long the slowest answer took. The proxy does not count those that it has given up.
+    /// Returns how long the store took for the latest request that it has answered.
+    pub(super) fn latest(&self) -> Span {
+        self.latest.1
+    }
+
+    /// The same for the slowest one. Answers that the proxy has given up count too.
     pub(super) fn longest(&self) -> Span {
         self.longest
     }
@@ -76,8 +84,8 @@ mod tests {
         assert_eq!(setbacks.during(lease, at(100)), None);
         setbacks.sent(at(500), 2);
         assert_eq!(setbacks.during(lease, at(600)).as_deref(), Some("no answer for 600 ms"));
-        setbacks.answered(at(700), 1, &StoreAnswer::Failed { why: "503".to_owned() });
-        setbacks.answered(at(800), 2, &StoreAnswer::Missing);
+        setbacks.answered(at(700), 1, &StoreAnswer::Failed { why: "503".to_owned() }, Span::ZERO);
+        setbacks.answered(at(800), 2, &StoreAnswer::Missing, Span::ZERO);
         assert_eq!(setbacks.during(lease, at(900)).as_deref(), Some("503"));
         assert_eq!(
             setbacks.during(lease, at(1_750)).as_deref(),
@@ -87,14 +95,16 @@ mod tests {
     }
 
     #[test]
-    fn an_answer_that_was_given_up_counts_as_the_longest_unless_it_is_one_of_the_first() {
+    fn an_answer_that_was_given_up_counts_without_its_wait_for_a_name_server() {
         let mut setbacks = Setbacks::default();
-        for (begun, id, longest) in [(0, 1, 0), (2_000, 3, 1_300)] {
+        for (begun, id, look_up, longest) in [(0, 1, 1_020, 280), (2_000, 3, 0, 1_300)] {
             setbacks.sent(at(begun), id);
             setbacks.sent(at(begun + 1_000), id + 1);
-            setbacks.answered(at(begun + 1_050), id + 1, &StoreAnswer::Missing);
-            setbacks.answered(at(begun + 1_300), id, &StoreAnswer::Missing);
+            setbacks.answered(at(begun + 1_050), id + 1, &StoreAnswer::Missing, Span::ZERO);
+            let look_up = Span::from_millis(look_up);
+            setbacks.answered(at(begun + 1_300), id, &StoreAnswer::Missing, look_up);
             assert_eq!(setbacks.longest(), Span::from_millis(longest));
+            assert_eq!(setbacks.latest(), Span::from_millis(50), "the store is fast again");
         }
     }
 }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use ::store::check::Unfit;
 use ::store::probe::{ProbeResult, Tries, probe};
 use ::store::{Client, Credentials, Expiry, Failure, Object, Place, Store, Swap};
-use election::{ClusterState, StoreAnswer, StoreOrder, StoreRequest, Tag};
+use election::{ClusterState, Span, StoreAnswer, StoreOrder, StoreRequest, Tag};
 use tokio::sync::mpsc::{self, UnboundedReceiver, UnboundedSender};
 use tokio::sync::oneshot;
 use tokio::task::{LocalSet, spawn_blocking};
@@ -24,10 +24,10 @@ use crate::elector::control::ControlRequest;
 use crate::elector::look_ups::LookUps;
 use crate::ipc::store::StoreFiles;
 use crate::local_task::spawn_local;
-use crate::memory;
 use crate::program_store::ProgramStore;
 use crate::state::record::{NoRecord, RecordText};
 use crate::tls::AuthorityId;
+use crate::{clock, memory};
 
 /// Sends orders to the thread. It ends when this is dropped. The proxy has one request under way, and
 /// gives up one a second at most, so the queue stays short.
@@ -102,8 +102,7 @@ pub(super) enum FromStore {
 }
 
 pub(super) enum StoreResult {
-    /// The answer to the request with this id.
-    Answer(u64, StoreAnswer, Origin),
+    Answer(Answered),
     /// Other credentials are in use, which state this end.
     Opened(Option<Expiry>),
     Recalled(Option<FitnessResult>),
@@ -112,6 +111,15 @@ pub(super) enum StoreResult {
     Tried(TrialResult),
     /// With a verdict if the store has failed.
     Probed(ProbeResult, Option<FitnessResult>),
+}
+
+/// The answer to a request of the proxy.
+pub(super) struct Answered {
+    pub(super) id: u64,
+    pub(super) answer: StoreAnswer,
+    pub(super) origin: Origin,
+    /// How long the request has waited for a name server. The store is not to blame for that.
+    pub(super) look_up: Span,
 }
 
 /// What a request has shown of the writer of the object. The election does not need this.
@@ -216,8 +224,13 @@ impl OpenRecord {
             }),
             StoreWork::Probe { with_record } => self.probe(with_record, helpers).await,
             StoreWork::Ask { request: StoreRequest { id, order }, state } => {
+                let begun = clock::now();
                 let (answer, origin) = self.ask(order, &state).await;
-                StoreResult::Answer(id, answer, origin)
+                let look_up = match &self.object {
+                    Ok(StoreObject::Remote(remote)) => remote.waited_since(begun),
+                    _ => Span::ZERO,
+                };
+                StoreResult::Answer(Answered { id, answer, origin, look_up })
             }
         }
     }

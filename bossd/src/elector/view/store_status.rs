@@ -19,6 +19,9 @@ pub const REPLACE: &str = "put a new one into the file of [store] credentials, a
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct StoreFacts {
     pub view: StoreView,
+    /// How long the last answer took, and the slowest one of this elector's life.
+    pub took: Span,
+    pub longest: Span,
     /// Why the store was refused.
     pub unfit: Option<String>,
     /// This server can only read it. The trouble in the view says why.
@@ -74,6 +77,8 @@ pub(super) fn complete(member: &mut Member, facts: Option<&StoreFacts>, snapshot
     member.hooks_ok = None;
     let Some(StoreFacts {
         view,
+        took,
+        longest,
         unfit,
         cannot_write,
         is_missing,
@@ -110,7 +115,7 @@ pub(super) fn complete(member: &mut Member, facts: Option<&StoreFacts>, snapshot
     // N7: the last answer can be minutes older than the loss.
     let lost = failing_for.filter(|_| !member.connected);
     member.last_seen_ms = view.answered.map(|ago| lost.unwrap_or(ago).as_millis());
-    let took = view.answered.map(|_| view.took);
+    let took = view.answered.map(|_| *took);
     member.rtt_us = took.map(|took| took.as_nanos() / 1_000);
     // A single failure is repeated, and changes nothing.
     let trouble =
@@ -119,7 +124,7 @@ pub(super) fn complete(member: &mut Member, facts: Option<&StoreFacts>, snapshot
     member.store = Some(StoreStatus {
         answered_ms: view.answered.map(Span::as_millis),
         took_ms: took.map(Span::as_millis),
-        longest_ms: view.answered.map(|_| view.longest.as_millis()),
+        longest_ms: view.answered.map(|_| longest.as_millis()),
         checked_s: *checked_s,
         check_overdue: check_overdue.clone(),
         failing_since_s: failing_since_s.filter(|_| !votes && unfit.is_none()),
@@ -183,13 +188,9 @@ mod tests {
     }
 
     fn facts() -> StoreFacts {
-        let view = StoreView {
-            answered: Some(Span::from_secs(180)),
-            took: Span::from_millis(41),
-            longest: Span::from_millis(60),
-            ..StoreView::default()
-        };
-        StoreFacts { view, checked_s: Some(1_790_000_000), ..StoreFacts::default() }
+        let view = StoreView { answered: Some(Span::from_secs(180)), ..StoreView::default() };
+        let (took, longest) = (Span::from_millis(41), Span::from_millis(60));
+        StoreFacts { view, took, longest, checked_s: Some(1_790_000_000), ..StoreFacts::default() }
     }
 
     fn store(status: &Status) -> &Member {

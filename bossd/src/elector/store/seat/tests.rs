@@ -18,6 +18,10 @@ fn seat() -> Seat {
     Seat::new(1, NodeId::new("gamma"), "s3:https://127.0.0.1:9/bucket/web".to_owned())
 }
 
+fn answered(id: u64, answer: StoreAnswer, origin: Origin) -> StoreResult {
+    StoreResult::Answer(Answered { id, answer, origin, look_up: Span::ZERO })
+}
+
 fn verdict(unfit: Option<&str>) -> FitnessResult {
     let unfit = unfit.map(str::to_owned);
     FitnessResult {
@@ -80,7 +84,7 @@ fn a_silent_name_server_is_named_although_the_proxy_has_given_up_before() {
     let lost = format!("store.example:443 {NO_ADDRESS}: no answer");
     for (late, shown) in [(lost.as_str(), NO_ADDRESS), ("it was reset", "no answer within")] {
         let answer = StoreAnswer::Failed { why: late.to_owned() };
-        seat.handle(&mut node, StoreResult::Answer(first, answer, Origin::Unknown));
+        seat.handle(&mut node, answered(first, answer, Origin::Unknown));
         let trouble = seat.report(now, None).view.trouble.expect("nothing was in time");
         assert!(trouble.contains(shown), "{trouble}");
     }
@@ -100,7 +104,7 @@ fn an_old_read_without_a_record_does_not_end_the_wait_for_a_signature() {
     let (mut node, mut seat) = (beta(), seat());
     let new = authority_id(&Authority::new().certificate()).expect("an authority");
     for answer in [StoreAnswer::Missing, StoreAnswer::Failed { why: "no answer".to_owned() }] {
-        seat.handle(&mut node, StoreResult::Answer(1, answer, Origin::Unknown));
+        seat.handle(&mut node, answered(1, answer, Origin::Unknown));
         assert!(seat.awaits_signature(new));
     }
     seat.handle(&mut node, StoreResult::Checked(Ok(verdict(Some("two writers have won")))));
@@ -114,7 +118,7 @@ fn a_signature_counts_only_if_it_was_asked_for_after_all_servers_had_renewed() {
     let (old, new) = (id(), id());
     let mut waits_after = |seat: &mut Seat, request, issuer| {
         let written = StoreAnswer::Swapped { tag: Tag("1".into()) };
-        seat.handle(&mut node, StoreResult::Answer(request, written, Origin::Issued(issuer)));
+        seat.handle(&mut node, answered(request, written, Origin::Issued(issuer)));
         seat.awaits_signature(new)
     };
     seat.signature.sent(1);
@@ -176,7 +180,7 @@ fn only_a_record_that_knows_itself_keeps_the_servers_from_founding_a_cluster() {
         (strange(Some(Tag("1".into()))), true),
     ] {
         let what = format!("{answer:?}");
-        seat.handle(&mut node, StoreResult::Answer(1, answer, Origin::Unknown));
+        seat.handle(&mut node, answered(1, answer, Origin::Unknown));
         assert_eq!(seat.is_unborn, is_unborn, "{what}");
     }
 }
@@ -191,9 +195,23 @@ fn a_trial_that_cannot_read_makes_the_proxy_read_again() {
         seat.request()
     };
     let first = asks(&mut seat, &mut node).expect("a first read");
-    seat.handle(&mut node, StoreResult::Answer(first.id, StoreAnswer::Missing, Origin::Unknown));
+    seat.handle(&mut node, answered(first.id, StoreAnswer::Missing, Origin::Unknown));
     seat.handle(&mut node, StoreResult::Tried(TrialResult::CannotRead));
     assert!(asks(&mut seat, &mut node).is_some());
+}
+
+#[test]
+fn the_status_does_not_blame_the_store_for_a_slow_name_server() {
+    let (mut node, mut seat) = (beta(), seat());
+    seat.handle(&mut node, StoreResult::Checked(Ok(verdict(None))));
+    seat.proxy.as_mut().expect("the store is good").advance(clock::now(), &mut node);
+    let id = seat.request().expect("a first read").id;
+    // The request has waited for nothing else.
+    let (answer, origin, look_up) = (StoreAnswer::Missing, Origin::Unknown, Span::from_secs(3_600));
+    seat.handle(&mut node, StoreResult::Answer(Answered { id, answer, origin, look_up }));
+    let facts = seat.report(clock::now(), None);
+    assert!(facts.view.answered.is_some());
+    assert_eq!((facts.took, facts.longest), (Span::ZERO, Span::ZERO));
 }
 
 #[test]

@@ -1,11 +1,14 @@
-//! Tests the answers to the requests of the proxy, with a store that is a variable.
+//! Tests the answers to the requests of the proxy, with a store that is a variable or a socket.
 
 use std::cell::{Cell, RefCell};
 
+use ::store::Authorities;
 use election::{ClusterId, Incarnation, Record, Term};
+use tokio::net::TcpListener;
 
 use super::*;
 use crate::elector::view::explain::tests::snapshot;
+use crate::names::Found;
 use crate::tls::authority::Authority;
 use crate::tls::authority_id;
 
@@ -79,4 +82,61 @@ async fn a_record_that_one_server_has_written_is_found_by_the_other() {
     store.object.replace(Some(Object { tag: "1".to_owned(), bytes: b"boss rec".to_vec() }));
     let damaged = ask(&store, &beta, StoreOrder::Read, &state).await.0;
     assert!(matches!(&damaged, StoreAnswer::Strange { tag: Some(it), .. } if *it == tag));
+}
+
+#[tokio::test]
+async fn an_answer_tells_how_long_its_request_has_waited_for_a_name_server() {
+    const HOST: &str = "store.example:9";
+    let store = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+    let (asks, mut asked) = mpsc::unbounded_channel();
+    let look_ups = LookUps::new(move |ask, _| asks.send(ask).is_ok());
+    let helpers =
+        Helpers { look_ups, programs: Programs::new(|_, _| false), directory: PathBuf::new() };
+    let authority = Authority::new();
+    let (text, authorities) =
+        (text(&authority, "alpha", 7), Authorities::from_pem(&authority.pem()));
+    let access = StoreAccess {
+        seat: 1,
+        text: RecordText { place: format!("etcd:https://{HOST}/web"), ..text },
+        files: Ok(StoreFiles { credentials: None, authorities }),
+        beside: None,
+        check: ".check-alpha".to_owned(),
+    };
+    // Returns how long the request has waited for the name server.
+    let read = async |record: &OpenRecord| {
+        let request = StoreRequest { id: 1, order: StoreOrder::Read };
+        let work = StoreWork::Ask { request, state: snapshot().state };
+        let is_reached = Cell::new(false);
+        let closes_connections = async {
+            loop {
+                is_reached.set(store.accept().await.is_ok());
+            }
+        };
+        let result = tokio::select! {
+            result = record.carry_out(work, &helpers) => result,
+            () = closes_connections => unreachable!(),
+        };
+        let StoreResult::Answer(Answered { answer, look_up, .. }) = result else { panic!() };
+        assert!(is_reached.get(), "{answer:?}");
+        look_up
+    };
+    let requests = async {
+        let mut former = None;
+        for when in ["the start", "a reload"] {
+            helpers.look_ups.forget(HOST);
+            let record = OpenRecord::new(access.clone(), former.as_ref(), &helpers);
+            let name_server = async {
+                let (ask, asked_at) = (asked.recv().await.expect("a question"), clock::now());
+                let found = Found::Addresses(vec![store.local_addr().expect("bound")]);
+                let took = asked_at.elapsed(clock::now());
+                helpers.look_ups.answered(ask, &Ok(found));
+                took
+            };
+            let (waited, took) = tokio::join!(read(&record), name_server);
+            assert!(waited > took, "the first request after {when}");
+            assert_eq!(read(&record).await, Span::ZERO, "the second request after {when}");
+            former = Some(record);
+        }
+    };
+    LocalSet::new().run_until(requests).await;
 }
