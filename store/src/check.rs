@@ -2,18 +2,17 @@
 //! works on an object beside the record ([`Place::beside`](crate::Place::beside)), and deletes
 //! nothing.
 
-use std::cell::{Cell, RefCell};
-use std::collections::BTreeSet;
 use std::rc::Rc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use data_encoding::HEXLOWER;
 use ring::rand::{SecureRandom, SystemRandom};
-use tokio::task::spawn_local;
 use tokio::time::{Instant, sleep};
 
 use crate::{Failure, Object, Store, Swap};
 
+mod races;
 #[cfg(test)]
 mod tests;
 
@@ -22,11 +21,6 @@ const WRITES: usize = 10;
 pub const WRITERS: usize = 32;
 /// For the writers, and for the reads during a race.
 pub(crate) const CONNECTIONS: usize = WRITERS + 1;
-const RACES: usize = 20;
-/// Some stores accept one write a second, so that a race can end without a winner.
-const MOST_RACES: usize = 3 * RACES;
-/// The most reads during one race.
-const LOOKS: usize = 4;
 /// How often a request without a clear answer is repeated, and the pause before that.
 const TRIES: usize = 5;
 const PAUSE: Duration = Duration::from_secs(1);
@@ -45,6 +39,8 @@ pub struct Figures {
     pub first: Duration,
     /// How many writers of a race got a clear answer, on average. The others may not have taken part.
     pub racers: usize,
+    /// How long another request may have to wait behind a typical race.
+    pub delay: Duration,
 }
 
 impl Figures {
@@ -106,6 +102,9 @@ pub enum Unfit {
     /// A later one has failed. Nothing is known about the store.
     #[error("the store could not be checked: {0}")]
     NoAnswer(String),
+    /// The caller of [`check_in_use`] wanted that.
+    #[error("the check was stopped")]
+    Stopped,
 }
 
 impl Unfit {
@@ -118,7 +117,7 @@ impl Unfit {
             | Self::Forgets
             | Self::RenamesTags
             | Self::ChangesContent => true,
-            Self::Disturbed | Self::Unreachable(_) | Self::NoAnswer(_) => false,
+            Self::Disturbed | Self::Unreachable(_) | Self::NoAnswer(_) | Self::Stopped => false,
         }
     }
 }
@@ -126,7 +125,24 @@ impl Unfit {
 /// Checks a store. This takes some seconds, and up to a minute if the store accepts one write a
 /// second. Must be called in a [`LocalSet`](tokio::task::LocalSet).
 pub async fn check<S: Store + 'static>(store: Rc<S>) -> Result<Figures, Unfit> {
-    let mut check = Check { store, texts: Texts::new(), times: Vec::new(), racers: Vec::new() };
+    run(store, None).await
+}
+
+/// Checks a store on which servers rely. This takes up to twice as long, because it leaves time for their
+/// requests. No race begins once `stop` is set. One that has begun is judged as usual.
+pub async fn check_in_use<S: Store + 'static>(
+    store: Rc<S>,
+    stop: &AtomicBool,
+) -> Result<Figures, Unfit> {
+    run(store, Some(stop)).await
+}
+
+async fn run<S: Store + 'static>(
+    store: Rc<S>,
+    stop: Option<&AtomicBool>,
+) -> Result<Figures, Unfit> {
+    let (times, racers, delays) = Default::default();
+    let mut check = Check { store, texts: Texts::new(), times, racers, delays };
     let started = Instant::now();
     let found =
         first_read(&*check.store).await.map_err(|why| Unfit::Unreachable(why.to_string()))?;
@@ -143,7 +159,7 @@ pub async fn check<S: Store + 'static>(store: Rc<S>) -> Result<Figures, Unfit> {
     if revives == Ok(true) {
         return Err(Unfit::RevivesDeleted);
     }
-    check.race_often(tag).await?;
+    check.race_often(tag, stop).await?;
     revives.map(|_| check.figures(first_took)).map_err(no_answer)
 }
 
@@ -184,38 +200,8 @@ struct Check<S> {
     times: Vec<Duration>,
     /// For each race, the number of clear answers.
     racers: Vec<usize>,
-}
-
-/// How a race has ended.
-#[derive(PartialEq, Eq, Debug)]
-struct Race {
-    /// The tag of the object after it.
-    tag: String,
-    /// Why no writer knows that it has won. Such a race shows nothing: all writes may have landed.
-    unconfirmed: Option<String>,
-}
-
-/// Reads during a race. A store may take several writes and confirm only the last one, and the others are
-/// visible only then.
-#[derive(Default)]
-struct RaceWatch {
-    seen: RefCell<Vec<Object>>,
-    is_over: Cell<bool>,
-}
-
-impl RaceWatch {
-    /// The check does not wait for these reads.
-    fn start<S: Store + 'static>(store: Rc<S>) -> Rc<Self> {
-        let watch = Rc::new(Self::default());
-        let shared = Rc::clone(&watch);
-        spawn_local(async move {
-            for _ in (0..LOOKS).take_while(|_| !shared.is_over.get()) {
-                let Ok(found) = store.read().await else { break };
-                shared.seen.borrow_mut().extend(found);
-            }
-        });
-        watch
-    }
+    /// For each race, how much longer it took than single requests do.
+    delays: Vec<Duration>,
 }
 
 impl<S: Store + 'static> Check<S> {
@@ -295,118 +281,23 @@ impl<S: Store + 'static> Check<S> {
         until_clear(async || self.store.read().await).await.map_err(no_answer)
     }
 
-    async fn race_often(&mut self, mut tag: String) -> Result<(), Unfit> {
-        self.open_connections().await;
-        let (mut won, mut in_vain) = (0, 0);
-        for _ in 0..MOST_RACES {
-            let race = self.race(&tag).await?;
-            tag = race.tag;
-            if let Some(why) = race.unconfirmed {
-                in_vain += 1;
-                // Each of the remaining races could take as long as a request may.
-                if in_vain == TRIES {
-                    return Err(Unfit::NoAnswer(format!(
-                        "it confirmed none of {WRITERS} writes in {TRIES} races in a row ({why}). \
-                         Is it overloaded, or does a proxy or a program repeat writes?"
-                    )));
-                }
-                sleep(PAUSE).await;
-            } else {
-                (won, in_vain) = (won + 1, 0);
-            }
-            if won == RACES {
-                return Ok(());
-            }
-        }
-        Err(Unfit::NoAnswer(format!(
-            "it confirmed no write in {} of {MOST_RACES} races of {WRITERS} writers. Try again when it \
-             has less to do",
-            MOST_RACES - won
-        )))
-    }
-
-    /// Reads on many connections, so that no request of a race waits for one. The results do not
-    /// matter.
-    async fn open_connections(&self) {
-        let read = |store: Rc<S>| spawn_local(async move { drop(store.read().await) });
-        let readers: Vec<_> = (0..CONNECTIONS).map(|_| read(Rc::clone(&self.store))).collect();
-        for reader in readers {
-            reader.await.expect("a reader does not panic");
-        }
-    }
-
-    /// Lets all writers write at once with the same tag.
-    async fn race(&mut self, tag: &str) -> Result<Race, Unfit> {
-        let texts: Vec<Vec<u8>> = (0..WRITERS).map(|_| self.texts.fresh()).collect();
-        let write = |bytes: Vec<u8>| {
-            let (store, tag) = (Rc::clone(&self.store), tag.to_owned());
-            spawn_local(async move { store.swap(Some(&tag), &bytes).await })
-        };
-        let writers: Vec<_> = texts.iter().cloned().map(write).collect();
-        let watch = RaceWatch::start(Rc::clone(&self.store));
-        let mut results = Vec::new();
-        for writer in writers {
-            results.push(writer.await.expect("a writer does not panic"));
-        }
-        watch.is_over.set(true);
-        self.racers.push(results.iter().flatten().count());
-        let after = self.read().await;
-        // Two winners count even if that read has failed.
-        one_at_most(&texts, &results, watch.seen.take().iter().chain(after.iter().flatten()))?;
-        judge(tag, &texts, &results, after?)
-    }
-
-    fn figures(mut self, first: Duration) -> Figures {
-        self.times.sort_unstable();
-        let longest = self.times.last().copied().unwrap_or_default();
+    fn figures(&self, first: Duration) -> Figures {
+        let longest = self.times.iter().copied().max().unwrap_or_default();
         let racers = self.racers.iter().sum::<usize>().div_ceil(self.racers.len());
-        Figures { typical: self.times[self.times.len() / 2], longest, first, racers }
-    }
-}
-
-/// Counts the writes of a race that the store has confirmed, or that a read has returned.
-fn one_at_most<'a>(
-    texts: &[Vec<u8>],
-    results: &[Result<Swap, Failure>],
-    reads: impl IntoIterator<Item = &'a Object>,
-) -> Result<(), Unfit> {
-    let confirmed = (0..results.len()).filter(|it| matches!(results[*it], Ok(Swap::Done(_))));
-    let writer_of = |object: &Object| texts.iter().position(|text| *text == object.bytes);
-    let winners: BTreeSet<_> = reads.into_iter().filter_map(writer_of).chain(confirmed).collect();
-    if winners.len() > 1 { Err(Unfit::SeveralWinners(winners.len())) } else { Ok(()) }
-}
-
-/// Compares what the writers were told with the object after a race with [`one_at_most`]. A write
-/// without a clear answer may have won.
-fn judge(
-    tag: &str,
-    texts: &[Vec<u8>],
-    results: &[Result<Swap, Failure>],
-    object: Option<Object>,
-) -> Result<Race, Unfit> {
-    if let Some(Err(Failure::Refused(why))) =
-        results.iter().find(|it| matches!(it, Err(Failure::Refused(_))))
-    {
-        return Err(Unfit::NoAnswer(why.clone()));
-    }
-    let object = object.ok_or(Unfit::Forgets)?;
-    let written = texts.iter().position(|text| *text == object.bytes);
-    let winner = results.iter().find(|it| matches!(it, Ok(Swap::Done(_))));
-    match (winner, written) {
-        (Some(_), Some(_)) => Ok(Race { tag: object.tag, unconfirmed: None }),
-        (None, Some(written)) => Ok(unconfirmed(object.tag, results[written].as_ref().err())),
-        (None, None) if object.tag == tag => {
-            Ok(unconfirmed(object.tag, results.iter().find_map(|it| it.as_ref().err())))
+        Figures {
+            typical: median(&self.times),
+            longest,
+            first,
+            racers,
+            delay: median(&self.delays),
         }
-        (Some(_), None) if object.tag == tag => Err(Unfit::Forgets),
-        (_, None) => Err(Unfit::Disturbed),
     }
 }
 
-fn unconfirmed(tag: String, failure: Option<&Failure>) -> Race {
-    let why = failure
-        .map_or_else(|| "it says that the object has changed".to_owned(), Failure::to_string);
-    Race { tag, unconfirmed: Some(why) }
+fn median(times: &[Duration]) -> Duration {
+    let mut times = times.to_vec();
+    times.sort_unstable();
+    times.get(times.len() / 2).copied().unwrap_or_default()
 }
 
 fn no_answer(failure: Failure) -> Unfit {

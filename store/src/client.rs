@@ -36,6 +36,8 @@ pub struct Client {
     clock: StoreClock,
     /// What etcd gave for a name and a password, and when. It gives nothing while authentication is off.
     token: Mutex<Option<(Instant, Option<String>)>>,
+    /// See [`Store::expect_queue`].
+    expects_queue: AtomicBool,
 }
 
 /// The results of a request that was sent once or more.
@@ -58,7 +60,13 @@ impl Client {
         let tls = place.has_tls().then(|| Tls::new(place.name(), authorities, certificate));
         let pool = Pool::new(&place, tls.transpose()?);
         let protocol = Protocol::new(place, secret)?;
-        Ok(Self { protocol, pool, clock: StoreClock::default(), token: Mutex::new(None) })
+        Ok(Self {
+            protocol,
+            pool,
+            clock: StoreClock::default(),
+            token: Mutex::new(None),
+            expects_queue: AtomicBool::new(false),
+        })
     }
 
     /// Shares the IP addresses, which of them have failed, and the time of the store with a client of the same host.
@@ -97,7 +105,12 @@ impl Client {
         let may_be_dead = AtomicBool::new(kept.is_some());
         let mut first = pin!(self.attempt(&request, kept, &is_good));
         let anew = || self.attempt(&request, None, &is_good);
-        match timeout(PATIENCE, &mut first).await {
+        let early = if self.expects_queue.load(Ordering::Relaxed) {
+            Ok(first.as_mut().await)
+        } else {
+            timeout(PATIENCE, &mut first).await
+        };
+        match early {
             Ok(Err(lost @ Failure::Unknown(_))) => {
                 return Outcome { result: judge(anew().await), other: Some(Err(lost)) };
             }
@@ -232,6 +245,10 @@ impl Store for Client {
                 .for_swap()
         })
         .await
+    }
+
+    fn expect_queue(&self, is_expected: bool) {
+        self.expects_queue.store(is_expected, Ordering::Relaxed);
     }
 
     fn unused_tag(&self) -> Option<&'static str> {

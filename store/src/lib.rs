@@ -93,6 +93,10 @@ pub trait Store {
         async { Ok(false) }
     }
 
+    /// Tells whether requests now wait for each other in the store. A late answer is then no reason to send a
+    /// request again, which would only make the queue longer.
+    fn expect_queue(&self, _is_expected: bool) {}
+
     /// Returns a well-formed tag that no object ever has. The tags of a program have no known form.
     fn unused_tag(&self) -> Option<&'static str> {
         None

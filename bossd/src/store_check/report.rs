@@ -87,6 +87,15 @@ impl CheckedStore {
         line("answers", &format!("{typical} typically, {longest} at most"));
         let first = span(figures.first);
         line("first answer", &format!("{first}, with a new connection"));
+        let delay = span(figures.delay);
+        line("a race", &format!("may delay other requests by about {delay}"));
+        if correction(&self.timing, delay).is_some() {
+            line(
+                "warning",
+                "that is too long for this timing. During a check, a failover can be late, and a boss that \
+                 needs the store may stop for a moment. A faster store avoids that",
+            );
+        }
         let profile = self.timing.profile.name();
         match correction(&self.timing, longest.max(first)) {
             None => line("timing", &format!("profile {profile} suits it")),
@@ -171,7 +180,8 @@ mod tests {
             (Some("run:/bin/sh old"), None, Some("the cluster uses run:/bin/sh old instead")),
         ] {
             subject.in_use = in_use.map(str::to_owned);
-            let figures = Figures { typical: time, longest: time, first: time, racers: 32 };
+            let figures =
+                Figures { typical: time, longest: time, first: time, racers: 32, delay: time };
             let report = subject.report(&findings(used_by, figures));
             assert_eq!(report.contains("warning"), warning.is_some(), "{report}");
             assert!(report.contains(warning.unwrap_or_default()), "{report}");
@@ -191,6 +201,7 @@ mod tests {
                 longest: Duration::from_millis(1_400),
                 first: typical,
                 racers: 5,
+                delay: Duration::ZERO,
             };
             let findings = findings(None, figures);
             let report = subject.report(&findings);
@@ -208,9 +219,28 @@ mod tests {
         subject.timing = Timing::of(Profile::Pair);
         for (ms, warns) in [(900, false), (1_200, true)] {
             let [time, first] = [50, ms].map(Duration::from_millis);
-            let figures = Figures { typical: time, longest: time, first, racers: 32 };
+            let figures = Figures { typical: time, longest: time, first, racers: 32, delay: time };
             let report = subject.report(&findings(None, figures));
             assert_eq!(report.contains("Set lease = \"3s\""), warns, "{report}");
+        }
+    }
+
+    #[test]
+    fn the_report_warns_if_a_request_behind_a_race_is_too_late_for_the_timing() {
+        let how = StoreChecking { address: Some("run:/bin/sh web".into()), ..Default::default() };
+        let mut subject =
+            CheckedStore::find(Path::new("/nowhere/cluster.toml"), &how).expect("valid");
+        for (profile, ms, warns) in
+            [(Profile::Pair, 900, false), (Profile::Pair, 1_600, true), (Profile::Lan, 900, true)]
+        {
+            subject.timing = Timing::of(profile);
+            let [time, delay] = [50, ms].map(Duration::from_millis);
+            let figures = Figures { typical: time, longest: time, first: time, racers: 32, delay };
+            let findings = findings(None, figures);
+            let report = subject.report(&findings);
+            assert!(report.contains(&format!("other requests by about {ms} ms")), "{report}");
+            assert_eq!(report.contains("During a check"), warns, "{report}");
+            assert_eq!(subject.exit_status(&findings), sysexits::OK);
         }
     }
 }

@@ -3,8 +3,9 @@
 use std::io;
 use std::pin::pin;
 use std::rc::Rc;
+use std::sync::atomic::AtomicBool;
 
-use store::check::{Figures, Unfit, check};
+use store::check::{Figures, Unfit, check, check_in_use};
 use store::probe::{ProbeResult, Tries, probe};
 use store::{Client, Store};
 use tokio::runtime::{Builder, Runtime};
@@ -100,7 +101,13 @@ impl CheckedStore {
         }
         let ignores_credentials = record.ignores_credentials();
         let beside = Rc::new(beside);
-        let figures = check(Rc::clone(&beside)).await.map_err(|unfit| unfit.to_string())?;
+        // A boss that acts alone must be able to renew its promise meanwhile.
+        let checked = if used_by.is_some() {
+            check_in_use(Rc::clone(&beside), &AtomicBool::new(false)).await
+        } else {
+            check(Rc::clone(&beside)).await
+        };
+        let figures = checked.map_err(|unfit| unfit.to_string())?;
         // Without a configuration, the record may be that of another cluster.
         let is_own = used_by.is_some() && used_by == self.cluster;
         let probed = probe(&*beside, is_own.then_some(&record), Tries::Several).await;

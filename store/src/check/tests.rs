@@ -2,10 +2,14 @@
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use tokio::task::{LocalSet, yield_now};
+use tokio::time::{Instant, sleep};
 
-use super::{Race, Unfit, check, judge, one_at_most};
+use super::races::{Race, judge, one_at_most};
+use super::{Unfit, check, check_in_use};
 use crate::{Failure, Object, Store, Swap};
 
 #[derive(Clone, Copy, PartialEq)]
@@ -200,6 +204,68 @@ async fn a_race_without_a_confirmed_winner_is_repeated() {
     let memory = Rc::new(Memory { fault, object: RefCell::default(), writes: Cell::default() });
     LocalSet::new().run_until(check(Rc::clone(&memory))).await.expect("it keeps its word");
     assert_eq!(memory.writes.get(), 11 + 20 + 7, "before the races, confirmed, and lost");
+}
+
+#[tokio::test]
+async fn a_check_that_is_stopped_judges_the_race_that_has_begun_and_begins_no_other() {
+    // The check has written eleven times before the races.
+    for (fault, stops_after, unfit, writes) in [
+        (Fault::None, 0, Unfit::Stopped, 11),
+        (Fault::None, 12, Unfit::Stopped, 12),
+        (Fault::Races, 12, Unfit::SeveralWinners(32), 11 + 32),
+    ] {
+        let memory = Rc::new(Memory { fault, object: RefCell::default(), writes: Cell::default() });
+        let stop = AtomicBool::new(false);
+        let stops = async {
+            while memory.writes.get() < stops_after {
+                yield_now().await;
+            }
+            stop.store(true, Ordering::Relaxed);
+        };
+        let both = async { tokio::join!(biased; stops, check_in_use(Rc::clone(&memory), &stop)) };
+        let ((), result) = LocalSet::new().run_until(both).await;
+        assert_eq!((result, memory.writes.get()), (Err(unfit), writes));
+    }
+    assert!(!Unfit::Stopped.is_proven());
+}
+
+/// A good store whose writes take [`QUEUE`] while it expects a queue.
+struct Queued {
+    memory: Memory,
+    has_queue: Cell<bool>,
+}
+
+const QUEUE: Duration = Duration::from_millis(30);
+
+impl Store for Queued {
+    async fn read(&self) -> Result<Option<Object>, Failure> {
+        self.memory.read().await
+    }
+
+    async fn swap(&self, expected: Option<&str>, bytes: &[u8]) -> Result<Swap, Failure> {
+        if self.has_queue.get() {
+            sleep(QUEUE).await;
+        }
+        self.memory.swap(expected, bytes).await
+    }
+
+    fn expect_queue(&self, is_expected: bool) {
+        self.has_queue.set(is_expected);
+    }
+}
+
+/// A busy machine only makes these times longer.
+#[tokio::test]
+async fn a_store_that_is_in_use_gets_a_pause_as_long_as_the_delay_of_each_race() {
+    let memory = Memory { fault: Fault::None, object: RefCell::default(), writes: Cell::default() };
+    let store = Rc::new(Queued { memory, has_queue: Cell::new(false) });
+    let (stop, started) = (AtomicBool::new(false), Instant::now());
+    let figures = LocalSet::new().run_until(check_in_use(Rc::clone(&store), &stop)).await;
+    let figures = figures.expect("it keeps its word");
+    let least = QUEUE.saturating_sub(2 * figures.typical);
+    assert!(figures.typical < QUEUE / 4 && figures.delay >= least, "{figures:?}");
+    assert!(started.elapsed() >= 20 * QUEUE + 19 * least);
+    assert!(!store.has_queue.get());
 }
 
 #[tokio::test]

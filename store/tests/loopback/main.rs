@@ -46,6 +46,21 @@ async fn a_second_connection_is_used_if_the_first_is_silent() {
 }
 
 #[tokio::test]
+async fn a_request_in_a_queue_is_sent_again_only_if_its_connection_is_lost() {
+    let server = Server::start(None);
+    let client = server.client();
+    client.expect_queue(true);
+    server.state().faults.push_back(Fault::SaysLast(String::new()));
+    assert_eq!(client.read().await, Ok(None));
+    server.state().faults.push_back(Fault::Silent);
+    // A copy would be sent and answered after a third of this time.
+    assert!(timeout(Duration::from_millis(900), client.read()).await.is_err());
+    client.expect_queue(false);
+    server.state().faults.push_back(Fault::Silent);
+    assert_eq!(client.read().await, Ok(None));
+}
+
+#[tokio::test]
 async fn a_forgotten_connection_and_one_error_do_not_fail_a_write() {
     let server = Server::start(None);
     let client = server.client();

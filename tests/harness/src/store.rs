@@ -9,7 +9,7 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::os::fd::AsRawFd;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::thread;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bossctl::playground::cluster::Plan;
 use control::model::Status;
@@ -46,6 +46,8 @@ pub enum Mood {
     Slow(Duration),
     /// It carries requests out after this time, also if the client has given up.
     Late(Duration),
+    /// It works on one request at a time, for this long. The others wait in the order of their arrival.
+    Serial(Duration),
     /// It closes all connections.
     Away,
     /// It confirms writes, and loses them.
@@ -143,6 +145,8 @@ struct State {
     /// The versions of each object, the present one last.
     objects: BTreeMap<String, Vec<Object>>,
     requests: Vec<String>,
+    /// When a [serial](Mood::Serial) store has done all requests so far.
+    busy_until: Instant,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -153,11 +157,19 @@ struct Object {
 
 impl Default for State {
     fn default() -> Self {
-        Self { mood: Mood::Good, objects: BTreeMap::new(), requests: Vec::new() }
+        let (objects, requests) = Default::default();
+        Self { mood: Mood::Good, objects, requests, busy_until: Instant::now() }
     }
 }
 
 impl State {
+    /// Queues a request that takes this time, and returns how long it is until its end.
+    fn queue(&mut self, time: Duration) -> Duration {
+        let now = Instant::now();
+        self.busy_until = self.busy_until.max(now) + time;
+        self.busy_until - now
+    }
+
     /// Checks the condition and writes in one step.
     fn carry_out(&mut self, request: &Request) -> Vec<u8> {
         if let Mood::Refuses(status) = self.mood {
@@ -270,6 +282,7 @@ fn answer_all(stream: TcpStream, state: &Mutex<State>) -> Option<()> {
         let (before, after) = match mood {
             Mood::Slow(time) => (time * (round_trips - 1) + time / 2, time / 2),
             Mood::Late(time) => (time, Duration::ZERO),
+            Mood::Serial(time) => (lock(state).queue(time), Duration::ZERO),
             Mood::Away => return None,
             _ => (Duration::ZERO, Duration::ZERO),
         };

@@ -7,10 +7,11 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::Path;
 use std::rc::Rc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use ::store::Store;
-use ::store::check::{Figures, Unfit, check};
+use ::store::check::{Figures, Unfit, check_in_use};
 use election::{Moment, Span};
 use serde::{Deserialize, Serialize};
 use tracing::warn;
@@ -76,13 +77,18 @@ pub(super) enum NoVerdict {
     Interrupted(String),
 }
 
-/// Lets the check run on an object beside the record.
+/// Lets the check run on an object beside the record. Even the first one leaves time for other requests,
+/// because the other server may rely on the store already. `stop` ends a weekly check when that server is lost.
 pub(super) async fn examine<S: Store + 'static>(
     store: Rc<S>,
     address: &str,
+    stop: &AtomicBool,
 ) -> Result<FitnessResult, NoVerdict> {
-    let result = check(store).await;
+    let result = check_in_use(store, stop).await;
     match &result {
+        Err(why @ Unfit::Stopped) => {
+            return Err(NoVerdict::Interrupted(format!("{why} when the other server was lost")));
+        }
         Err(why @ Unfit::Unreachable(_)) => return Err(NoVerdict::Unreachable(why.to_string())),
         Err(why) if !why.is_proven() => {
             // The next one may be an hour away.
@@ -360,7 +366,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_store_with_several_winners_gets_no_further_chance_until_an_operator_gives_it() {
-        let check = examine(Rc::new(Racy::default()), "run:/bin/store web");
+        let stop = AtomicBool::new(false);
+        let check = examine(Rc::new(Racy::default()), "run:/bin/store web", &stop);
         let verdict = LocalSet::new().run_until(check).await.expect("a verdict");
         let directory = tempfile::tempdir().expect("a directory");
         keep(directory.path(), &verdict).expect("ours");

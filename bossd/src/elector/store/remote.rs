@@ -113,6 +113,10 @@ impl Store for Remote {
         self.ask(Box::pin(self.client.swap(expected, bytes))).await
     }
 
+    fn expect_queue(&self, is_expected: bool) {
+        self.client.expect_queue(is_expected);
+    }
+
     fn unused_tag(&self) -> Option<&'static str> {
         self.client.unused_tag()
     }

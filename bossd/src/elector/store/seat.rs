@@ -1,5 +1,8 @@
 //! What this server has for one member that is a store. Another address or name gets a new seat.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
 use ::store::Expiry;
 use ::store::probe::ProbeResult;
 use election::{
@@ -27,6 +30,8 @@ pub(super) struct Seat {
     /// `None` until the store has passed its check, and after it has failed a later one.
     pub(super) proxy: Option<Proxy>,
     pub(super) fitness: Fitness,
+    /// Stops the weekly check that runs. Other checks go on, because the store has no vote without them.
+    weekly_check: Option<Arc<AtomicBool>>,
     pub(super) trial: WriteTrial,
     probing: Probing,
     /// The last answer showed no record that has a vote.
@@ -56,6 +61,7 @@ impl Seat {
             address,
             proxy: None,
             fitness: Fitness::new(),
+            weekly_check: None,
             trial: WriteTrial::default(),
             probing: Probing::default(),
             is_unborn: false,
@@ -89,18 +95,23 @@ impl Seat {
     }
 
     /// Returns the check, trial or probe that begins now. `all_are_here` says whether the other servers with a
-    /// vote are connected.
+    /// vote are connected. If not, the weekly check ends, because its races could delay a failover.
     pub(super) fn due_work(
         &mut self,
         now: Moment,
         node: &Node,
         all_are_here: impl Fn() -> bool,
     ) -> Option<StoreWork> {
+        if let Some(stop) = self.weekly_check.take_if(|_| !all_are_here()) {
+            stop.store(true, Ordering::Relaxed);
+        }
         // A good verdict must not follow at once on the bad one of a probe. A trial writes the same object.
         let is_idle = !self.probing.is_running() && !self.trial.is_running();
         if is_idle && self.fitness.begins(now, clock::wall_s(), &all_are_here) {
             self.log_first_check();
-            return Some(StoreWork::Check);
+            let stop = Arc::default();
+            self.weekly_check = self.fitness.is_good().then(|| Arc::clone(&stop));
+            return Some(StoreWork::Check { stop });
         }
         if !self.fitness.is_at_rest() {
             return None;
@@ -168,6 +179,7 @@ impl Seat {
                 }
             }
             StoreResult::Checked(result) => {
+                self.weekly_check = None;
                 match &result {
                     Ok(verdict) if verdict.unfit.is_none() => {
                         info!("{} has passed its check", self.store);

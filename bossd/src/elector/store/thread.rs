@@ -5,6 +5,7 @@ use std::io;
 use std::path::PathBuf;
 use std::rc::Rc;
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use ::store::check::Unfit;
 use ::store::probe::{ProbeResult, Tries, probe};
@@ -47,8 +48,8 @@ pub(super) enum ToStore {
 pub(super) enum StoreWork {
     /// Read the last verdict on the store.
     Recall,
-    /// Check whether the store keeps its word.
-    Check,
+    /// Check whether the store keeps its word, until `stop` is set.
+    Check { stop: Arc<AtomicBool> },
     /// Find out whether this server may write.
     TryWrite,
     /// Find out whether the store still keeps conditions, and whether this server may write the record.
@@ -217,7 +218,7 @@ impl OpenRecord {
     async fn carry_out(&self, work: StoreWork, helpers: &Helpers) -> StoreResult {
         match work {
             StoreWork::Recall => StoreResult::Recalled(self.recall(helpers).await),
-            StoreWork::Check => StoreResult::Checked(self.check(helpers).await),
+            StoreWork::Check { stop } => StoreResult::Checked(self.check(&stop, helpers).await),
             StoreWork::TryWrite => StoreResult::Tried(match (self.beside(helpers), &self.object) {
                 (Ok(object), Ok(record)) => try_write(&object, record).await,
                 _ => TrialResult::CannotRead,
@@ -273,9 +274,13 @@ impl OpenRecord {
         try_files(&open(Some(&own))?, &open(access.beside.as_deref())?, FOR_NEW_FILES).await
     }
 
-    async fn check(&self, helpers: &Helpers) -> Result<FitnessResult, NoVerdict> {
+    async fn check(
+        &self,
+        stop: &AtomicBool,
+        helpers: &Helpers,
+    ) -> Result<FitnessResult, NoVerdict> {
         let object = self.beside(helpers).map_err(NoVerdict::Unreachable)?;
-        let verdict = fitness::examine(Rc::new(object), &self.access.text.place).await;
+        let verdict = fitness::examine(Rc::new(object), &self.access.text.place, stop).await;
         if !matches!(verdict, Err(NoVerdict::Unreachable(_))) {
             spawn_local(memory::shrink_heap());
         }
@@ -406,6 +411,13 @@ impl StoreObject {
 }
 
 impl Store for StoreObject {
+    fn expect_queue(&self, is_expected: bool) {
+        match self {
+            Self::Remote(remote) => remote.expect_queue(is_expected),
+            Self::Program(program) => program.expect_queue(is_expected),
+        }
+    }
+
     fn unused_tag(&self) -> Option<&'static str> {
         match self {
             Self::Remote(remote) => remote.unused_tag(),

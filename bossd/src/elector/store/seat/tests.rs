@@ -221,7 +221,24 @@ fn the_weekly_check_waits_for_a_trial_that_writes_its_object() {
     assert!(matches!(seat.due_work(clock::now(), &node, || false), Some(StoreWork::TryWrite)));
     assert!(seat.due_work(clock::now(), &node, || true).is_none());
     seat.handle(&mut node, StoreResult::Tried(TrialResult::MayWrite(Span::ZERO)));
-    assert!(matches!(seat.due_work(clock::now(), &node, || true), Some(StoreWork::Check)));
+    assert!(matches!(seat.due_work(clock::now(), &node, || true), Some(StoreWork::Check { .. })));
+}
+
+#[test]
+fn the_loss_of_the_other_server_stops_only_the_check_of_a_store_that_has_its_vote() {
+    for (last, stops) in
+        [(Some(verdict(None)), true), (Some(verdict(Some("it forgets"))), false), (None, false)]
+    {
+        let (mut node, mut seat, what) = (beta(), seat(), format!("{last:?}"));
+        seat.handle(&mut node, StoreResult::Recalled(last));
+        let Some(StoreWork::Check { stop }) = seat.due_work(clock::now(), &node, || true) else {
+            panic!("no check after {what}");
+        };
+        for (all_are_here, is_stopped) in [(true, false), (false, stops), (true, stops)] {
+            assert!(seat.due_work(clock::now(), &node, || all_are_here).is_none());
+            assert_eq!(stop.load(Ordering::Relaxed), is_stopped, "{what}");
+        }
+    }
 }
 
 /// The follower has read the record between the first two writes of the leader.
