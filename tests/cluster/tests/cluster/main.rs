@@ -46,6 +46,7 @@ mod orders;
 mod page;
 mod pair;
 mod pair_authority;
+mod pair_check;
 mod pair_founding;
 mod pair_move;
 mod pair_store;

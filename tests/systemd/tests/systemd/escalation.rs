@@ -36,7 +36,7 @@ fn a_service_that_does_not_stop_is_killed_within_the_fence_window_and_the_next_b
     // The service and its child processes ignore SIGTERM, and systemd would wait for half a minute.
     // bossd's own hook kills it. Whether another hook has restarted it when the escalation looks
     // depends on milliseconds. A test in `tests/cluster` shows that the escalation kills services.
-    // By default, systemd has 200 ms to confirm those kills, which is too little on a busy machine.
+    // By default, systemd has 200 ms to confirm those kills, and a busy machine can need more.
     let first = started(
         &mut site,
         "stop-units",
