@@ -1,6 +1,7 @@
 //! Holds the selected node and performs the actions of the keys. Both interactive views use it, and
-//! present the results themselves.
+//! present the results themselves. It also starts a daemon again that was killed without a key.
 
+use std::os::unix::process::ExitStatusExt;
 use std::sync::mpsc::{Receiver, Sender, channel};
 use std::thread;
 
@@ -16,17 +17,27 @@ use super::keys::{self, Action, Now};
 pub(super) struct NodeControls<'a> {
     pub(super) cluster: &'a mut Cluster,
     chosen: usize,
-    /// The nodes that are to be started again once all their old processes have ended.
-    restarts: Vec<bool>,
+    wanted: Vec<Wanted>,
     answers: Receiver<String>,
     ask: Sender<String>,
+}
+
+/// What the keys have asked of a node.
+#[derive(Clone, Copy, Debug)]
+enum Wanted {
+    /// It runs. If its main process is killed, it is started again, as systemd would do.
+    Running,
+    /// A key has ended it.
+    Ended,
+    /// It is started again once all its old processes have ended.
+    Restarted,
 }
 
 impl<'a> NodeControls<'a> {
     pub(super) fn new(cluster: &'a mut Cluster) -> Self {
         let (ask, answers) = channel();
-        let restarts = vec![false; cluster.size()];
-        Self { cluster, chosen: 0, restarts, answers, ask }
+        let wanted = vec![Wanted::Running; cluster.size()];
+        Self { cluster, chosen: 0, wanted, answers, ask }
     }
 
     /// Returns the index of the selected node.
@@ -66,6 +77,13 @@ impl<'a> NodeControls<'a> {
         let name = self.chosen_name();
         let now = self.now(action, &name);
         match action {
+            Action::Kill | Action::KillExecutor | Action::Stop => {
+                self.wanted[index] = Wanted::Ended;
+            }
+            Action::Restart => self.wanted[index] = Wanted::Restarted,
+            _ => {}
+        }
+        match action {
             Action::Kill => self.cluster.kill_host(index),
             Action::KillElector => {
                 let elector = self.cluster.node(index).elector();
@@ -75,19 +93,11 @@ impl<'a> NodeControls<'a> {
                 let executor = self.cluster.node(index).executor();
                 self.kill_one(executor.filter(|_| now.running), "executor");
             }
-            Action::Freeze if now.frozen => {
-                self.cluster.node_mut(index).set_frozen(false);
-                // The main process of a frozen boss is killed, and systemd would start it again.
-                self.restarts[index] |= !now.running;
-            }
+            Action::Freeze if now.frozen => self.cluster.node_mut(index).set_frozen(false),
             Action::Freeze if now.running => self.cluster.node_mut(index).set_frozen(true),
             Action::Freeze => self.answer(format!("{name} is not running")),
-            Action::Stop => self.stop(index, now),
+            Action::Stop | Action::Restart => self.stop(index, now),
             Action::Partition => self.cluster.set_isolated(index, !now.isolated),
-            Action::Restart => {
-                self.stop(index, now);
-                self.restarts[index] = true;
-            }
             Action::Resign => self.ask(|client| client.resign(&Resign { force: None })),
             Action::Drain if now.drained => {
                 self.ask(|client| client.undrain(&Undrain { node: Some(name) }));
@@ -103,16 +113,29 @@ impl<'a> NodeControls<'a> {
         keys::real(action, &self.chosen_name(), now)
     }
 
-    /// Starts the stopped nodes that are to be restarted.
-    pub(super) fn start_what_was_stopped_for_it(&mut self) -> Result<(), PlaygroundError> {
+    /// Starts the nodes that have ended and should run.
+    pub(super) fn start_again(&mut self) -> Result<(), PlaygroundError> {
         for index in 0..self.cluster.size() {
             let node = self.cluster.node_mut(index);
+            let Some(ended) = node.ended() else { continue };
+            let was_killed = match self.wanted[index] {
+                Wanted::Running if ended.signal() == Some(Signal::SIGKILL as i32) => true,
+                Wanted::Restarted => false,
+                Wanted::Running | Wanted::Ended => continue,
+            };
             // After the executor has ended, the elector may still clean up and use the state
             // directory.
-            if self.restarts[index] && !node.is_running() && node.processes().is_empty() {
-                self.restarts[index] = false;
-                self.cluster.start_node(index)?;
+            if !node.processes().is_empty() {
+                continue;
             }
+            if was_killed {
+                let name = &self.cluster.node(index).name;
+                self.answer(format!(
+                    "{name} was killed, perhaps by its timer after a freeze; it is started again"
+                ));
+            }
+            self.wanted[index] = Wanted::Running;
+            self.cluster.start_node(index)?;
         }
         Ok(())
     }

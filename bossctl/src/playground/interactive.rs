@@ -41,7 +41,7 @@ pub(super) fn run(
             }
             None => {}
         }
-        desk.start_what_was_stopped_for_it()?;
+        desk.start_again()?;
     }
     Ok(())
 }

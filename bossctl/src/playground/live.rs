@@ -45,7 +45,7 @@ pub(super) fn run(
             }
             None => {}
         }
-        live.desk.start_what_was_stopped_for_it()?;
+        live.desk.start_again()?;
     }
     Ok(())
 }

@@ -4,9 +4,12 @@
 use std::fs;
 use std::path::PathBuf;
 
-use bossctl::playground::processes;
+use bossctl::playground::{NAMES, processes};
+use control::client::{Client, PATIENCE};
+use control::model::Status;
 use harness::{bossctl, bossd};
-use nix::sys::signal::Signal;
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
 
 use crate::watch::screen::Screen;
 
@@ -14,7 +17,7 @@ use crate::watch::screen::Screen;
 fn the_screen_shows_what_keys_do_and_fills_a_window_that_grows() {
     let name = "the_screen_shows_what_keys_do_and_fills_a_window_that_grows";
     let Some(screen) = start(name, "") else { return };
-    screen.shows(&["boss playground SAFE", ">1 alpha", "boss alpha, epoch", "promote epoch"]);
+    screen.shows(&["boss playground SAFE", ">1 alpha", ", epoch"]);
     let first = screen.text();
     assert!(first.lines().all(|line| line.chars().count() <= 80), "{first}");
     screen.type_keys(&["Down"]);
@@ -32,8 +35,10 @@ fn the_screen_shows_what_keys_do_and_fills_a_window_that_grows() {
         text.lines().any(|it| it.contains("-- bosses") && it.contains("-- hooks"))
     });
     // The boss loses its power: another node acts, and the screen shows the time without a boss.
-    screen.type_keys(&["1", "k"]);
-    screen.shows(&[">1 alpha   ended", "signal 9", "host-died", "gap "]);
+    let (key, boss) = choose_the_boss(&screen);
+    screen.type_keys(&["k"]);
+    let (ended, died) = (format!(">{key} {boss:<7} ended"), format!("{boss} host-died"));
+    screen.shows(&[&ended, "signal 9", &died, "promote epoch", "gap "]);
     screen.type_keys(&["h"]);
     screen.shows(&["its executor demotes and starts a new elector"]);
     screen.type_keys(&["q"]);
@@ -44,7 +49,7 @@ fn the_screen_shows_what_keys_do_and_fills_a_window_that_grows() {
 fn a_node_with_a_killed_process_can_be_restarted() {
     let name = "a_node_with_a_killed_process_can_be_restarted";
     let Some(screen) = start(name, "") else { return };
-    screen.shows(&["boss playground SAFE", "boss alpha, epoch"]);
+    choose_the_boss(&screen);
     // The executor starts another elector.
     screen.type_keys(&["l"]);
     screen.shows(&["the bossd that is the elector", "gap "]);
@@ -55,6 +60,26 @@ fn a_node_with_a_killed_process_can_be_restarted() {
     screen.type_keys(&["r"]);
     screen.shows(&[">3 gamma   idle", "boss playground SAFE"]);
     screen.type_keys(&["C-c"]);
+    ended_well(&screen);
+}
+
+#[test]
+fn a_boss_that_its_timer_has_killed_starts_again_but_a_host_that_a_key_has_killed_does_not() {
+    let name =
+        "a_boss_that_its_timer_has_killed_starts_again_but_a_host_that_a_key_has_killed_does_not";
+    let Some(screen) = start(name, "") else { return };
+    let (_, boss) = choose_the_boss(&screen);
+    // As on a machine that is too busy, or whose disk holds up the main process.
+    kill(executor(&screen, boss), Signal::SIGSTOP).expect("it runs");
+    screen.shows(&[&format!("{boss} was killed, perhaps by its timer"), "boss playground SAFE"]);
+    let (key, boss) = choose_the_boss(&screen);
+    screen.type_keys(&["k"]);
+    // A failover takes longer than a start.
+    let ended = format!(">{key} {boss:<7} ended");
+    screen.becomes("with another boss", |text| {
+        text.contains(&ended) && shown_boss(text).is_some_and(|(_, other)| other != boss)
+    });
+    screen.type_keys(&["q"]);
     ended_well(&screen);
 }
 
@@ -73,7 +98,7 @@ fn a_playground_that_is_told_to_end_gives_the_terminal_back() {
 fn a_terminal_without_cursor_control_gets_the_steps_as_lines() {
     let name = "a_terminal_without_cursor_control_gets_the_steps_as_lines";
     let Some(screen) = start(name, "TERM=dumb") else { return };
-    screen.shows(&["keys: 1 alpha", "alpha is boss, epoch"]);
+    screen.shows(&["keys: 1 alpha", " is boss, epoch"]);
     screen.type_keys(&["2"]);
     screen.shows(&["chosen: beta"]);
     screen.type_keys(&["q"]);
@@ -92,6 +117,32 @@ fn start(test: &str, environment: &str) -> Option<Screen> {
         bossctl().display()
     ));
     Some(screen)
+}
+
+/// Waits until the cluster is SAFE, and chooses its boss. Returns its key and its name. It need not
+/// be alpha: if the disk is slow during the first promote, another node takes over and stays.
+fn choose_the_boss(screen: &Screen) -> (usize, &'static str) {
+    let (key, boss) = screen.finds("with a boss that is SAFE", |text| {
+        shown_boss(text).filter(|_| text.contains("boss playground SAFE"))
+    });
+    screen.type_keys(&[&key.to_string()]);
+    screen.shows(&[&format!(">{key} {boss}")]);
+    (key, boss)
+}
+
+fn shown_boss(text: &str) -> Option<(usize, &'static str)> {
+    let is_boss =
+        |name: &str| text.lines().any(|it| it.starts_with(&format!("boss {name}, epoch")));
+    (1..).zip(NAMES).find(|(_, name)| is_boss(name))
+}
+
+/// Returns the main process of a node.
+fn executor(screen: &Screen, node: &str) -> Pid {
+    let dir = fs::read_dir(temporary(screen)).expect("ours").flatten().next().expect("one");
+    let socket = dir.path().join(node).join("run/control.sock");
+    let document = Client::connect(&socket, PATIENCE).expect("it runs").status().expect("a status");
+    let status: Status = serde_json::from_value(document).expect("understood");
+    Pid::from_raw(status.pids.executor.expect("it has one").cast_signed())
 }
 
 fn temporary(screen: &Screen) -> PathBuf {

@@ -77,14 +77,21 @@ impl Screen {
     /// Waits until the screen is like this.
     #[track_caller]
     pub(crate) fn becomes(&self, what: &str, is_so: impl Fn(&str) -> bool) {
+        self.finds(what, |text| is_so(text).then_some(()));
+    }
+
+    /// Waits until `find` finds something on the screen, and returns it.
+    #[track_caller]
+    pub(crate) fn finds<T>(&self, what: &str, find: impl Fn(&str) -> Option<T>) -> T {
         let mut text = String::new();
         let found = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
             until(&format!("a screen {what}"), || {
                 text = self.text();
-                is_so(&text).then_some(())
-            });
+                find(&text)
+            })
         }));
-        assert!(found.is_ok(), "no screen {what}:\n{text}");
+        let Ok(found) = found else { panic!("no screen {what}:\n{text}") };
+        found
     }
 
     /// Returns a file of the working directory, or nothing if it is missing.
