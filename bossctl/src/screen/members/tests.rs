@@ -41,6 +41,14 @@ fn a_member_whose_demote_has_failed_is_marked_and_its_hooks_are_not_blamed() {
 }
 
 #[test]
+fn the_hooks_of_a_lost_member_are_not_blamed() {
+    // This is also the last report of a member whose main process stood still.
+    let mut member = status().members.remove(0);
+    (member.connected, member.hooks_ok) = (false, Some(false));
+    assert_eq!(notes(&member), Vec::<String>::new());
+}
+
+#[test]
 fn a_narrow_screen_has_fewer_columns_and_a_low_one_fewer_members() {
     let wanted = "   node    state     link   2-3 of 3
  2 beta    follower  -      held 34s
