@@ -2,6 +2,7 @@
 //! with the thread that talks to the store. The proxy is used only after the store has passed its check.
 
 mod fitness;
+mod object;
 mod probing;
 mod program;
 mod remote;
@@ -22,12 +23,14 @@ use election::{ClusterState, Effect, Moment, Node, NodeId, Proxy, Span, Standing
 use tokio::sync::mpsc::{self, UnboundedReceiver};
 use tokio::sync::oneshot;
 
+pub(in crate::elector) use self::object::Helpers;
 pub(in crate::elector) use self::program::Programs;
 pub(in crate::elector) use self::rival::Rival;
-pub(in crate::elector) use self::thread::{Helpers, StoreNews};
+pub(in crate::elector) use self::thread::StoreNews;
 
+use self::object::StoreAccess;
 use self::seat::Seat;
-use self::thread::{FromStore, StoreAccess, StoreThread, StoreWork, ToStore};
+use self::thread::{FromStore, StoreThread, StoreWork, ToStore};
 use super::control::ControlRequest;
 use super::view::store_status::{StoreFacts, is_read_by};
 use crate::clock;

@@ -2,14 +2,13 @@
 //! channels. It encodes and signs the record.
 
 use std::io;
-use std::path::PathBuf;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use ::store::check::Unfit;
 use ::store::probe::{ProbeResult, Tries, probe};
-use ::store::{Client, Credentials, Expiry, Failure, Object, Place, Store, Swap};
+use ::store::{Expiry, Failure, Object, Store, Swap};
 use election::{ClusterState, Span, StoreAnswer, StoreOrder, StoreRequest, Tag};
 use tokio::sync::mpsc::{self, UnboundedReceiver, UnboundedSender};
 use tokio::sync::oneshot;
@@ -17,15 +16,12 @@ use tokio::task::{LocalSet, spawn_blocking};
 use tracing::info;
 
 use super::fitness::{self, FILE, FitnessResult, NoVerdict};
-use super::program::Programs;
-use super::remote::Remote;
+use super::object::{Helpers, Related, StoreAccess, StoreObject};
 use super::rival::{self, RivalReads};
 use super::trial::{FOR_NEW_FILES, TrialResult, try_files, try_write};
 use crate::elector::control::ControlRequest;
-use crate::elector::look_ups::LookUps;
 use crate::ipc::store::StoreFiles;
 use crate::local_task::spawn_local;
-use crate::program_store::ProgramStore;
 use crate::state::record::{NoRecord, RecordText};
 use crate::tls::AuthorityId;
 use crate::{clock, memory};
@@ -56,38 +52,6 @@ pub(super) enum StoreWork {
     Probe { with_record: bool },
     /// Carry out a request of the proxy. `state` is that of the node.
     Ask { request: StoreRequest, state: Arc<ClusterState> },
-}
-
-/// What is needed to reach the record.
-#[derive(Clone)]
-pub(super) struct StoreAccess {
-    /// The number of the seat, for the news.
-    pub(super) seat: u64,
-    pub(super) text: RecordText,
-    pub(super) files: Result<StoreFiles, String>,
-    /// For the object of a shadow cluster: what is added to the key of the record.
-    pub(super) beside: Option<String>,
-    /// The same for the object of the check, which no other server uses.
-    pub(super) check: String,
-}
-
-impl StoreAccess {
-    /// Parses the credentials for a store at `place`.
-    fn credentials(&self, place: &Place) -> Result<Option<Credentials>, String> {
-        let text = self.files.as_ref().map_err(Clone::clone)?.credentials.as_deref();
-        let credentials = text.map(|text| Credentials::parse(text, place.kind()));
-        credentials.transpose().map_err(|why| match text.and_then(Credentials::of_any_kind) {
-            Some(_) => format!(
-                "[store] credentials: {why}. If they are for another kind of store, move the record \
-                 there with `bossctl member set-address`"
-            ),
-            None => format!("[store] credentials: {why}"),
-        })
-    }
-
-    fn expiry(&self) -> Option<Expiry> {
-        self.credentials(&Place::parse(&self.text.place).ok()?).ok()??.expiry()
-    }
 }
 
 /// What the thread tells the driver.
@@ -131,15 +95,6 @@ pub(super) enum Origin {
     Rival,
     /// A voter has signed it with a certificate of this authority.
     Issued(AuthorityId),
-}
-
-/// What the thread works with.
-#[derive(Clone)]
-pub(in crate::elector) struct Helpers {
-    pub(in crate::elector) look_ups: LookUps,
-    pub(in crate::elector) programs: Programs,
-    /// The state directory.
-    pub(in crate::elector) directory: PathBuf,
 }
 
 impl StoreThread {
@@ -361,90 +316,6 @@ async fn ask(
         }
     };
     (answer, Origin::Unknown)
-}
-
-/// An object in the store.
-enum StoreObject {
-    Remote(Remote),
-    Program(ProgramStore<Programs>),
-}
-
-/// An object that is open, from which a new one learns.
-#[derive(Clone, Copy)]
-enum Related<'o> {
-    /// The record in the same store.
-    Record(&'o StoreObject),
-    /// The object that the new one replaces, after a reload or a move.
-    Former(&'o StoreObject),
-}
-
-impl StoreObject {
-    fn open(
-        access: &StoreAccess,
-        beside: Option<&str>,
-        related: Option<Related<'_>>,
-        helpers: &Helpers,
-    ) -> Result<Self, String> {
-        let address = &access.text.place;
-        let place = Place::parse(address)?;
-        if place.program().is_some() {
-            let (address, beside) = (address.clone(), beside.map(str::to_owned));
-            return Ok(Self::Program(ProgramStore {
-                address,
-                beside,
-                caller: helpers.programs.clone(),
-            }));
-        }
-        let files = access.files.as_ref().map_err(Clone::clone)?;
-        let credentials = access.credentials(&place)?;
-        let place = beside.map_or_else(|| place.clone(), |suffix| place.beside(suffix));
-        let host = place.host().to_owned();
-        let client = Client::new(place, credentials, &files.authorities)?;
-        Ok(Self::Remote(match related {
-            Some(Related::Record(Self::Remote(record))) => record.sharing_addresses(client),
-            Some(Related::Former(Self::Remote(former))) => {
-                Remote::new(former.pass_time_to(client, &host), &host, helpers.look_ups.clone())
-            }
-            _ => Remote::new(client, &host, helpers.look_ups.clone()),
-        }))
-    }
-}
-
-impl Store for StoreObject {
-    fn expect_queue(&self, is_expected: bool) {
-        match self {
-            Self::Remote(remote) => remote.expect_queue(is_expected),
-            Self::Program(program) => program.expect_queue(is_expected),
-        }
-    }
-
-    fn unused_tag(&self) -> Option<&'static str> {
-        match self {
-            Self::Remote(remote) => remote.unused_tag(),
-            Self::Program(program) => program.unused_tag(),
-        }
-    }
-
-    async fn revives(&self) -> Result<bool, Failure> {
-        match self {
-            Self::Remote(remote) => remote.revives().await,
-            Self::Program(program) => program.revives().await,
-        }
-    }
-
-    async fn read(&self) -> Result<Option<Object>, Failure> {
-        match self {
-            Self::Remote(remote) => remote.read().await,
-            Self::Program(program) => program.read().await,
-        }
-    }
-
-    async fn swap(&self, expected: Option<&str>, bytes: &[u8]) -> Result<Swap, Failure> {
-        match self {
-            Self::Remote(remote) => remote.swap(expected, bytes).await,
-            Self::Program(program) => program.swap(expected, bytes).await,
-        }
-    }
 }
 
 #[cfg(test)]

@@ -1,12 +1,15 @@
 //! Tests the answers to the requests of the proxy, with a store that is a variable or a socket.
 
 use std::cell::{Cell, RefCell};
+use std::path::PathBuf;
 
 use ::store::Authorities;
 use election::{ClusterId, Incarnation, Record, Term};
 use tokio::net::TcpListener;
 
 use super::*;
+use crate::elector::look_ups::LookUps;
+use crate::elector::store::Programs;
 use crate::elector::view::explain::tests::snapshot;
 use crate::names::Found;
 use crate::tls::authority::Authority;
