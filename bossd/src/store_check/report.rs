@@ -89,12 +89,13 @@ impl CheckedStore {
         line("first answer", &format!("{first}, with a new connection"));
         let delay = span(figures.delay);
         line("a race", &format!("may delay other requests by about {delay}"));
-        if correction(&self.timing, delay).is_some() {
-            line(
-                "warning",
+        if let Some(setting) = correction(&self.timing, delay) {
+            let warning = format!(
                 "that is too long for this timing. During a check, a failover can be late, and a boss that \
-                 needs the store may stop for a moment. A faster store avoids that",
+                 needs the store may stop for a moment. A faster store avoids that. With {setting} in \
+                 [timing], the boss has more time, but each failover takes longer"
             );
+            line("warning", &warning);
         }
         let profile = self.timing.profile.name();
         match correction(&self.timing, longest.max(first)) {
@@ -230,16 +231,19 @@ mod tests {
         let how = StoreChecking { address: Some("run:/bin/sh web".into()), ..Default::default() };
         let mut subject =
             CheckedStore::find(Path::new("/nowhere/cluster.toml"), &how).expect("valid");
-        for (profile, ms, warns) in
-            [(Profile::Pair, 900, false), (Profile::Pair, 1_600, true), (Profile::Lan, 900, true)]
-        {
+        for (profile, ms, remedy) in [
+            (Profile::Pair, 900, None),
+            (Profile::Pair, 1_600, Some("With lease = ")),
+            (Profile::Lan, 900, Some("With profile = \"pair\"")),
+        ] {
             subject.timing = Timing::of(profile);
             let [time, delay] = [50, ms].map(Duration::from_millis);
             let figures = Figures { typical: time, longest: time, first: time, racers: 32, delay };
             let findings = findings(None, figures);
             let report = subject.report(&findings);
             assert!(report.contains(&format!("other requests by about {ms} ms")), "{report}");
-            assert_eq!(report.contains("During a check"), warns, "{report}");
+            assert_eq!(report.contains("During a check"), remedy.is_some(), "{report}");
+            assert!(remedy.is_none_or(|it| report.contains(it)), "{report}");
             assert_eq!(subject.exit_status(&findings), sysexits::OK);
         }
     }
