@@ -2,6 +2,9 @@
 
 use std::io::Write;
 
+use nix::sys::signal::{Signal, kill};
+use nix::unistd::Pid;
+
 use super::*;
 use crate::keepalived::write_script;
 
@@ -38,6 +41,16 @@ impl Postgres {
         command.args(["web", "swap", version]).stdin(File::open(input).expect("our own file"));
         let mut process = command.stdout(Stdio::null()).spawn().expect("it can be run");
         until("the end of the example", || process.try_wait().expect("our own child")).code()
+    }
+}
+
+impl Drop for Postgres {
+    fn drop(&mut self) {
+        // After SIGKILL its shared memory would stay. With SIGQUIT it ends within five seconds.
+        let process = &mut self.running.process;
+        if kill(Pid::from_raw(process.id().cast_signed()), Signal::SIGQUIT).is_ok() {
+            drop(process.wait());
+        }
     }
 }
 
