@@ -281,7 +281,7 @@ pub(crate) fn notes(member: &Member) -> Vec<String> {
         };
         notes.push(format!("{what}: {cause}{why}"));
     }
-    if member.hooks_ok == Some(false) {
+    if member.cannot_run_hooks() {
         notes.push("cannot run its hooks".to_owned());
     }
     if let Some(priority) = member.effective_priority.filter(|it| *it != member.priority) {

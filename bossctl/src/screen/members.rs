@@ -118,7 +118,7 @@ fn notes(member: &Member) -> Vec<String> {
     }
     if member.alarm.as_ref().is_some_and(|alarm| alarm.level == Level::Unsafe) {
         notes.push("UNSAFE".to_owned());
-    } else if member.connected && member.hooks_ok == Some(false) {
+    } else if member.cannot_run_hooks() {
         notes.push("hooks refused".to_owned());
     } else if member.alarm.is_some() && member.kind == Kind::Observer {
         notes.push("alarm".to_owned());

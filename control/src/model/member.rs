@@ -122,6 +122,12 @@ impl Member {
         self.voter && self.connected && self.vote_lost.is_none()
     }
 
+    /// Returns whether it says that its hooks cannot run. The last report of a lost member does not
+    /// count: it also says so if the main process stood still.
+    pub fn cannot_run_hooks(&self) -> bool {
+        self.connected && self.hooks_ok == Some(false)
+    }
+
     /// Returns the check that keeps the member from being boss. One without a weight that fails comes
     /// before any that has no result yet.
     pub fn blocking_check(&self) -> Option<&Check> {

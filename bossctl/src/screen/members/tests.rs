@@ -46,6 +46,7 @@ fn the_hooks_of_a_lost_member_are_not_blamed() {
     let mut member = status().members.remove(0);
     (member.connected, member.hooks_ok) = (false, Some(false));
     assert_eq!(notes(&member), Vec::<String>::new());
+    assert_eq!(crate::render::notes(&member), Vec::<String>::new());
 }
 
 #[test]

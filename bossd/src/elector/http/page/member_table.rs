@@ -209,7 +209,7 @@ fn remarks(page: &mut Html, view: &View<'_>, member: &Member) {
         };
         page.raw(begin).text(cause).raw("</small>");
     }
-    if member.hooks_ok == Some(false) {
+    if member.cannot_run_hooks() {
         page.raw("<small>cannot run its hooks</small>");
     }
     // Its reason at the top may be folded away.

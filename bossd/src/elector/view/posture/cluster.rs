@@ -224,7 +224,7 @@ pub(super) fn out_of_service(status: &Status, member: &Member, found: &mut Reaso
         let why = in_brackets(why.as_ref());
         found.push((Degraded, format!("{what}: {cause}{why}; `bossctl clear {name}` ends it")));
     }
-    if member.connected && member.hooks_ok == Some(false) && not_ready(status, name).is_none() {
+    if member.cannot_run_hooks() && not_ready(status, name).is_none() {
         found.push((
             Degraded,
             format!("{name} cannot run its hooks: `bossctl hooks list` on {name} shows why"),
