@@ -117,7 +117,8 @@ impl<'a> NodeControls<'a> {
     pub(super) fn start_again(&mut self) -> Result<(), PlaygroundError> {
         for index in 0..self.cluster.size() {
             let node = self.cluster.node_mut(index);
-            let Some(ended) = node.ended() else { continue };
+            // The timer of a frozen boss kills it too, but a paused machine starts nothing.
+            let Some(ended) = node.ended().filter(|_| !node.is_frozen()) else { continue };
             let was_killed = match self.wanted[index] {
                 Wanted::Running if ended.signal() == Some(Signal::SIGKILL as i32) => true,
                 Wanted::Restarted => false,

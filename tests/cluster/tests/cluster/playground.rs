@@ -77,14 +77,14 @@ fn left(home: &Path) -> Vec<PathBuf> {
 }
 
 /// Returns the directory of the only playground in `home`.
-fn directory(home: &Path) -> PathBuf {
+pub(crate) fn directory(home: &Path) -> PathBuf {
     until("the playground's directory", || {
         left(home).into_iter().find(|dir| dir.join("lock").exists())
     })
 }
 
 /// Returns the main process of a node as soon as it answers.
-fn executor(dir: &Path, node: &str) -> Pid {
+pub(crate) fn executor(dir: &Path, node: &str) -> Pid {
     let socket = dir.join(node).join("run/control.sock");
     until("a node that answers", || {
         let document = Client::connect(&socket, PATIENCE).ok()?.status().ok()?;

@@ -5,12 +5,10 @@ use std::fs;
 use std::path::PathBuf;
 
 use bossctl::playground::{NAMES, processes};
-use control::client::{Client, PATIENCE};
-use control::model::Status;
 use harness::{bossctl, bossd};
 use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
 
+use crate::playground::{directory, executor};
 use crate::watch::screen::Screen;
 
 #[test]
@@ -70,7 +68,7 @@ fn a_boss_that_its_timer_has_killed_starts_again_but_a_host_that_a_key_has_kille
     let Some(screen) = start(name, "") else { return };
     let (_, boss) = choose_the_boss(&screen);
     // As on a machine that is too busy, or whose disk holds up the main process.
-    kill(executor(&screen, boss), Signal::SIGSTOP).expect("it runs");
+    kill(executor(&directory(&temporary(&screen)), boss), Signal::SIGSTOP).expect("it runs");
     screen.shows(&[&format!("{boss} was killed, perhaps by its timer"), "boss playground SAFE"]);
     let (key, boss) = choose_the_boss(&screen);
     screen.type_keys(&["k"]);
@@ -79,6 +77,20 @@ fn a_boss_that_its_timer_has_killed_starts_again_but_a_host_that_a_key_has_kille
     screen.becomes("with another boss", |text| {
         text.contains(&ended) && shown_boss(text).is_some_and(|(_, other)| other != boss)
     });
+    screen.type_keys(&["q"]);
+    ended_well(&screen);
+}
+
+#[test]
+fn a_boss_that_a_key_has_frozen_follows_its_successor_when_it_is_resumed() {
+    let name = "a_boss_that_a_key_has_frozen_follows_its_successor_when_it_is_resumed";
+    let Some(screen) = start(name, "") else { return };
+    let (key, boss) = choose_the_boss(&screen);
+    screen.type_keys(&["f"]);
+    // Its timer kills the main process before another node acts. It must not start yet.
+    screen.shows(&[&format!(">{key} {boss:<7} ended"), "gap "]);
+    screen.type_keys(&["f"]);
+    screen.shows(&[&format!(">{key} {boss:<7} idle"), "boss playground SAFE"]);
     screen.type_keys(&["q"]);
     ended_well(&screen);
 }
@@ -134,15 +146,6 @@ fn shown_boss(text: &str) -> Option<(usize, &'static str)> {
     let is_boss =
         |name: &str| text.lines().any(|it| it.starts_with(&format!("boss {name}, epoch")));
     (1..).zip(NAMES).find(|(_, name)| is_boss(name))
-}
-
-/// Returns the main process of a node.
-fn executor(screen: &Screen, node: &str) -> Pid {
-    let dir = fs::read_dir(temporary(screen)).expect("ours").flatten().next().expect("one");
-    let socket = dir.path().join(node).join("run/control.sock");
-    let document = Client::connect(&socket, PATIENCE).expect("it runs").status().expect("a status");
-    let status: Status = serde_json::from_value(document).expect("understood");
-    Pid::from_raw(status.pids.executor.expect("it has one").cast_signed())
 }
 
 fn temporary(screen: &Screen) -> PathBuf {
