@@ -180,7 +180,7 @@ impl ExplainedNode<'_> {
         if let Some(why) = why {
             return Some(why.to_string());
         }
-        if self.member.hooks_ok == Some(false) {
+        if self.member.cannot_run_hooks() {
             let told = not_ready(self.status, self.name()).map(str::to_owned);
             return Some(told.unwrap_or_else(|| Ineligible::NotReady.to_string()));
         }

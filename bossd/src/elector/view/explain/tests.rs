@@ -319,6 +319,16 @@ fn the_explanation_of_another_node_has_only_what_is_known_here() {
 }
 
 #[test]
+fn the_hooks_of_a_lost_member_are_no_reason() {
+    let mut picture = beta_leads(None);
+    let alpha = &mut picture.status_mut().members[0];
+    (alpha.connected, alpha.hooks_ok) = (false, Some(false));
+    let found = of(&picture, "alpha");
+    assert!(found.grounds.iter().all(|ground| !ground.text.contains("its hooks")), "{found:#?}");
+    expect(&found, About::Quorum, "", Some(false), "beta is not connected to it");
+}
+
+#[test]
 fn the_role_of_a_node_is_explained_or_why_it_has_none() {
     let mut picture = all_well();
     let role = |picture: &Picture, name: &str| of(picture, name).role.unwrap_or_default();
