@@ -25,7 +25,7 @@ pub(super) struct NodeControls<'a> {
 /// What the keys have asked of a node.
 #[derive(Clone, Copy, Debug)]
 enum Wanted {
-    /// It runs. If its main process is killed, it is started again, as systemd would do.
+    /// It runs. If SIGKILL ends its main process, it is started again, as systemd would do.
     Running,
     /// A key has ended it.
     Ended,
@@ -77,9 +77,8 @@ impl<'a> NodeControls<'a> {
         let name = self.chosen_name();
         let now = self.now(action, &name);
         match action {
-            Action::Kill | Action::KillExecutor | Action::Stop => {
-                self.wanted[index] = Wanted::Ended;
-            }
+            Action::Kill | Action::Stop => self.wanted[index] = Wanted::Ended,
+            Action::KillExecutor if now.running => self.wanted[index] = Wanted::Ended,
             Action::Restart => self.wanted[index] = Wanted::Restarted,
             _ => {}
         }
@@ -117,7 +116,7 @@ impl<'a> NodeControls<'a> {
     pub(super) fn start_again(&mut self) -> Result<(), PlaygroundError> {
         for index in 0..self.cluster.size() {
             let node = self.cluster.node_mut(index);
-            // The timer of a frozen boss kills it too, but a paused machine starts nothing.
+            // The timer of a frozen boss kills it too. It stays away until a key resumes it.
             let Some(ended) = node.ended().filter(|_| !node.is_frozen()) else { continue };
             let was_killed = match self.wanted[index] {
                 Wanted::Running if ended.signal() == Some(Signal::SIGKILL as i32) => true,

@@ -67,7 +67,7 @@ const TOLD: [Told; 12] = [
     Told {
         letter: 'f',
         short: "freeze",
-        long: "stops all its processes; press again to resume them",
+        long: "SIGSTOP: a boss is killed and demotes; press again to resume",
     },
     Told {
         letter: 'p',

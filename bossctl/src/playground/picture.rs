@@ -90,8 +90,9 @@ pub(super) fn overview(seer: Option<&Sight>, reigns: &[ShownReign], rows: Vec<Ro
 /// view is shown.
 pub(super) fn row(hands: &Hands, sight: Option<&Sight>, seer: Option<&Status>, now_ms: u64) -> Row {
     let state = match sight {
-        _ if !hands.running => State::Ended,
+        // A frozen boss has also ended, but the same key brings it back.
         _ if hands.frozen => State::Frozen,
+        _ if !hands.running => State::Ended,
         None => State::Silent,
         Some(sight) => State::Up(sight.status.this.phase),
     };

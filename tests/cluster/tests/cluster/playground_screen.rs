@@ -88,7 +88,10 @@ fn a_boss_that_a_key_has_frozen_follows_its_successor_when_it_is_resumed() {
     let (key, boss) = choose_the_boss(&screen);
     screen.type_keys(&["f"]);
     // Its timer kills the main process before another node acts. It must not start yet.
-    screen.shows(&[&format!(">{key} {boss:<7} ended"), "gap "]);
+    screen.shows(&[&format!(">{key} {boss:<7} frozen"), "signal 9", "gap "]);
+    // A key that finds nothing to kill changes nothing.
+    screen.type_keys(&["x"]);
+    screen.shows(&[&format!("the executor of {boss} was not found")]);
     screen.type_keys(&["f"]);
     screen.shows(&[&format!(">{key} {boss:<7} idle"), "boss playground SAFE"]);
     screen.type_keys(&["q"]);
