@@ -10,13 +10,14 @@ import varlink
 
 
 def drive(job):
-    uid = job.get("uid")
-    if uid is not None:
-        # Change the user before connecting: the daemon sees the user at the time of the connect.
-        os.setgroups([])
-        os.setegid(uid)
-        os.seteuid(uid)
+    # This does not connect yet. It reads a file of the package, which another user may not reach.
     with varlink.Client("unix:" + job["socket"]) as client:
+        uid = job.get("uid")
+        if uid is not None:
+            # The daemon sees the user at the time of the connect.
+            os.setgroups([])
+            os.setegid(uid)
+            os.seteuid(uid)
         interface, method = job["method"].rsplit(".", 1)
         with client.open(interface) as connection:
             call = getattr(connection, method)
