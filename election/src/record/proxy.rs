@@ -91,10 +91,21 @@ pub struct Proxy {
 pub(super) struct Failures {
     pub count: u32,
     pub last: Moment,
-    /// One of them was a write. A read that succeeds does not end them then.
-    pub of_write: bool,
+    /// `None` if all of them were reads.
+    pub write: Option<FailedWrite>,
     /// N1: the store has refused a write although the record had not changed.
     pub refuses_condition: bool,
+}
+
+/// N7: what the reads have shown since a write failed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum FailedWrite {
+    /// No read has ended yet.
+    Unexplained,
+    /// The next read failed too: the store was out of reach.
+    InOutage,
+    /// A read succeeded: the store may let this server only read.
+    WhileReadable,
 }
 
 /// The last record that was seen.

@@ -82,6 +82,7 @@ enum Way {
     /// Requests are carried out, but their answers are lost.
     LosesAnswers,
     Fails,
+    RefusesWrites,
     /// Each write is told that its condition is not met.
     SaysChanged,
 }
@@ -146,7 +147,12 @@ impl Server {
                     assert!(self.requests < 1_000, "it asks without a pause");
                     StoreAnswer::Changed
                 }
-                Way::Open | Way::SaysChanged => self.store.answer(request.order),
+                Way::RefusesWrites if !matches!(request.order, StoreOrder::Read) => {
+                    StoreAnswer::Failed { why: "forbidden".to_owned() }
+                }
+                Way::Open | Way::SaysChanged | Way::RefusesWrites => {
+                    self.store.answer(request.order)
+                }
                 Way::LosesAnswers => {
                     self.store.answer(request.order);
                     return;
@@ -177,6 +183,25 @@ impl Server {
             assert!(begun.elapsed(self.now) < Span::from_secs(60), "this did not happen in time");
             self.pass();
         }
+    }
+
+    /// Lets time pass in which the store behaves like this.
+    fn pass_with(&mut self, way: Way, seconds: u64) {
+        let begun = self.now;
+        self.way = way;
+        self.pass_until(|it| begun.elapsed(it.now) >= Span::from_secs(seconds));
+    }
+
+    /// Reads the record like a follower, and returns whether the store counts as good afterwards.
+    fn is_good_after_a_read(&mut self) -> bool {
+        self.proxy.read(self.now, &self.node);
+        let read = self.proxy.request().expect("the read");
+        let answer = self.store.answer(read.order);
+        self.proxy.handle_answer(self.now, &self.node, read.id, answer);
+        self.proxy.tell(self.now, &mut self.node);
+        let is_good = self.proxy.view(self.now).trouble.is_none();
+        assert_eq!(self.node.is_connected(&NodeId::new("tie")), is_good);
+        is_good
     }
 
     /// Waits until the next write lands.
@@ -291,9 +316,7 @@ fn a_server_that_was_paused_still_counts_on_the_record() {
 #[test]
 fn a_store_that_fails_is_asked_with_pauses() {
     let mut alpha = Server::start("alpha", 1, Store::new(None));
-    alpha.way = Way::Fails;
-    let begun = alpha.now;
-    alpha.pass_until(|it| begun.elapsed(it.now) >= Span::from_secs(20));
+    alpha.pass_with(Way::Fails, 20);
     assert!((5..50).contains(&alpha.requests), "{} requests", alpha.requests);
     assert!(!alpha.node.is_connected(&NodeId::new("tie")));
     alpha.way = Way::Open;
@@ -301,11 +324,36 @@ fn a_store_that_fails_is_asked_with_pauses() {
 }
 
 #[test]
+fn a_read_ends_the_failure_of_a_write_if_reads_have_failed_too() {
+    let mut alpha = Server::leading();
+    alpha.pass_with(Way::Fails, 20);
+    assert!(alpha.is_good_after_a_read());
+}
+
+#[test]
+fn a_read_does_not_end_the_failure_of_a_write_for_a_leader() {
+    let mut alpha = Server::leading();
+    alpha.way = Way::Fails;
+    alpha.pass_until(|it| !it.node.is_connected(&NodeId::new("tie")));
+    assert_eq!(alpha.node.standing(), Standing::Leader);
+    assert!(!alpha.is_good_after_a_read());
+}
+
+#[test]
+fn a_read_does_not_end_the_failure_of_a_store_that_refuses_only_writes() {
+    for way in [Way::RefusesWrites, Way::SaysChanged] {
+        let mut alpha = Server::leading();
+        alpha.pass_with(way, 20);
+        assert!(!alpha.is_good_after_a_read());
+        alpha.pass_with(Way::Fails, 20);
+        assert!(!alpha.is_good_after_a_read(), "the outage does not explain the refusals");
+    }
+}
+
+#[test]
 fn a_store_that_refuses_each_condition_is_asked_with_pauses_and_has_no_vote() {
     let mut alpha = Server::start("alpha", 1, Store::new(None));
-    alpha.way = Way::SaysChanged;
-    let begun = alpha.now;
-    alpha.pass_until(|it| begun.elapsed(it.now) >= Span::from_secs(20));
+    alpha.pass_with(Way::SaysChanged, 20);
     assert!(alpha.requests < 100, "{} requests", alpha.requests);
     assert!(!alpha.node.is_connected(&NodeId::new("tie")));
     assert!(alpha.proxy.view(alpha.now).trouble.is_some_and(|why| why.contains("condition")));

@@ -19,6 +19,7 @@ mod names;
 mod narrow_paths;
 mod observers;
 mod own_address;
+mod pair;
 mod partitions;
 mod phases;
 mod roles;
