@@ -1,17 +1,23 @@
 //! Measures what four virtual addresses and four checks cost an idle cluster: memory and processor
-//! time, with and without them, for boss and keepalived in the same run.
+//! time, with and without them, for boss and keepalived in the same run. Memory is measured again
+//! after many failovers.
+
+use std::time::Duration;
 
 use harness::boot_ns;
 use nix::unistd::Pid;
 
+use crate::Figures;
 use crate::contender::{Boss, Contender, Keepalived, Service, USUAL};
-use crate::field::{Settings, pass};
-use crate::idle::megabytes;
+use crate::field::{Settings, pass, together};
+use crate::idle::{change, megabytes};
 use crate::installed::{self, Installed};
 use crate::proc::{self, cpu_ns};
 use crate::results::Part;
 
 pub const PART: &str = "duties";
+/// The name of the figure that counts them.
+pub const FAILOVERS: &str = "failovers";
 
 /// Runs this part, has `keep` save it, and returns the contenders, to be judged.
 pub fn run(
@@ -42,21 +48,61 @@ pub fn run(
     // What follows from the start is over long before the end.
     let count = |pids: &[Pid]| (boot_ns(), cpu_ns(pids), proc::wake_ups(pids));
     let first: Vec<_> = watched.iter().map(|(_, _, pids)| count(pids)).collect();
-    pass(settings.window);
-    for ((name, what, pids), first) in watched.iter().zip(first) {
+    let sizes = memory_over(settings.window, &watched);
+    for (((name, what, pids), first), size) in watched.iter().zip(first).zip(sizes) {
         let last = count(pids);
         let elapsed_ns = (last.0 - first.0) as f64;
         part.add(name, &cpu(what), (last.1 - first.1) as f64 * 100.0 / elapsed_ns);
         // Threads that have ended meanwhile are not counted.
         let woken = last.2.saturating_sub(first.2) as f64;
         part.add(name, &wake_ups(what), woken * 1e9 / elapsed_ns);
-        part.add(name, &memory(what), megabytes(pids));
+        part.add(name, &memory(what), size);
     }
+    after_failovers(settings, &mut all, part);
     keep(part)?;
     if let Some(booted) = &booted {
         booted.judge();
     }
     Ok(all)
+}
+
+/// Processes of a contender: its name, what they are, and their numbers.
+type Watched = (String, &'static str, Vec<Pid>);
+
+/// Measures the memory at rest once more, when each host has been boss many times.
+fn after_failovers(settings: &Settings, all: &mut [Box<dyn Contender>], part: &mut Part) {
+    let made = together(all, |contender| {
+        let count = change(contender, settings.failovers, settings.failovers_limit);
+        vec![(FAILOVERS.to_owned(), f64::from(count))]
+    });
+    for (name, figures) in made {
+        figures.iter().for_each(|(what, figure)| part.add(&name, what, *figure));
+    }
+    let mut watched = Vec::new();
+    for contender in all {
+        let acting = contender.settled();
+        for host in 0..contender.hosts() {
+            let role = if host == acting { "boss" } else { "follower" };
+            watched.push((contender.name(), role, contender.daemon(host)));
+        }
+    }
+    for ((name, role, _), size) in watched.iter().zip(memory_over(settings.window, &watched)) {
+        part.add(name, &memory_later(role), size);
+    }
+}
+
+/// Lets `time` pass, and returns the median of the memory of each, in megabytes. A single reading can
+/// be far too low, because the kernel sometimes unmaps the locked code of a boss for a few seconds.
+fn memory_over(time: Duration, watched: &[Watched]) -> Vec<f64> {
+    const READINGS: u32 = 9;
+    let mut all: Vec<_> = watched.iter().map(|_| Figures::default()).collect();
+    for _ in 0..READINGS {
+        pass(time / READINGS);
+        for (readings, (_, _, pids)) in all.iter_mut().zip(watched) {
+            readings.add(megabytes(pids));
+        }
+    }
+    all.iter().map(Figures::median).collect()
 }
 
 fn start(settings: &Settings) -> Vec<Box<dyn Contender>> {
@@ -79,6 +125,11 @@ fn start(settings: &Settings) -> Vec<Box<dyn Contender>> {
 /// Returns the name of a figure in megabytes.
 pub fn memory(what: &str) -> String {
     format!("{what}, MB")
+}
+
+/// The same after the failovers.
+pub fn memory_later(what: &str) -> String {
+    memory(&format!("{what} after failovers"))
 }
 
 /// Returns the name of a figure in percent of a processor.

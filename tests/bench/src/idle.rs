@@ -185,7 +185,7 @@ fn window(
 
 /// Causes failovers and returns their number. If planned moves are possible, every second one is
 /// planned.
-fn change(contender: &mut dyn Contender, count: u32, limit: Duration) -> u32 {
+pub(crate) fn change(contender: &mut dyn Contender, count: u32, limit: Duration) -> u32 {
     let end = boot_ns() + nanoseconds(limit);
     for done in 0..count {
         if boot_ns() > end {

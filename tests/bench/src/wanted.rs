@@ -72,6 +72,8 @@ pub fn judge(results: &Results) -> Vec<Verdict> {
         for role in ["boss", "follower"] {
             let title = format!("{name}: memory of a {role}");
             limit(duties::PART, &name, &duties::memory(role), 6.0, &title, " MB");
+            let title = format!("{title} after failovers");
+            limit(duties::PART, &name, &duties::memory_later(role), 6.0, &title, " MB");
         }
         let title = format!("{name}: CPU of a follower");
         limit(duties::PART, &name, &duties::cpu("follower"), 0.4, &title, " %");

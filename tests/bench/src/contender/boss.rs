@@ -56,7 +56,7 @@ impl Boss {
         Self::start(REALTIME, "profile = \"lan\"", service)
     }
 
-    /// The same for two servers and a record in a store. This contender is only for measurements at rest.
+    /// The same for two servers and a record in a store.
     pub fn pair(service: Service) -> Self {
         Self::start(PAIR, "profile = \"pair\"", service)
     }
@@ -223,7 +223,12 @@ impl Contender for Boss {
     }
 
     fn knows(&self, fault: Fault) -> bool {
-        fault != Fault::Ill || self.service != Service::None
+        match fault {
+            Fault::Ill => self.service != Service::None,
+            // A server that was cut off can need a minute until it counts on the store again.
+            Fault::Unplugged => self.store.is_none(),
+            _ => true,
+        }
     }
 
     fn inflict(&mut self, fault: Fault, host: usize) {

@@ -51,14 +51,20 @@ pub(super) fn of_duties(part: &Part) -> String {
     let mut text =
         "## Cost of addresses and checks\n\nMegabytes (PSS), percent of one processor, and wake-ups of \
          threads per second, with four virtual addresses and four checks and without them, over one \
-         minute. `main process` and `worker` are those of the boss; only bossd with checks or tasks has \
-         a worker.\n\n"
+         minute. Memory is the median of nine readings. `main process` and `worker` are those of the \
+         boss; only bossd with checks or tasks has a worker.\n\n"
             .to_owned();
     let all = ["boss", "follower", "main process", "worker"].into_iter();
     let columns = all.flat_map(|it| [duties::memory(it), duties::cpu(it), duties::wake_ups(it)]);
     let columns: Vec<_> = columns.collect();
     let columns: Vec<_> = columns.iter().map(String::as_str).collect();
     table(&mut text, part, &columns, |part, name, what| spread(part, name, what, two_places));
+    text.push_str("\nMemory over another minute at rest, after the given number of failovers. Every second failover of \
+         boss is caused by a network failure, except in the pair, where all are planned.\n\n");
+    let [boss, follower] = ["boss", "follower"].map(duties::memory_later);
+    table(&mut text, part, &[duties::FAILOVERS, &boss, &follower], |part, name, what| {
+        spread(part, name, what, if what == duties::FAILOVERS { count } else { two_places })
+    });
     text
 }
 
