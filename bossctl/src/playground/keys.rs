@@ -136,8 +136,8 @@ pub(super) fn real(action: Action, node: &str, now: Now) -> String {
         Action::Kill => format!("pull the plug of {node}"),
         Action::KillElector => format!("on {node}: kill -KILL the bossd that is the elector"),
         Action::KillExecutor => format!("on {node}: systemctl kill --kill-whom=main -s KILL bossd"),
-        Action::Freeze if now.frozen => format!("resume the virtual machine {node}"),
-        Action::Freeze => format!("pause the virtual machine {node}"),
+        Action::Freeze if now.frozen => format!("on {node}: systemctl kill -s CONT bossd"),
+        Action::Freeze => format!("on {node}: systemctl kill -s STOP bossd"),
         Action::Stop => format!("on {node}: systemctl stop bossd"),
         Action::Partition if now.isolated => format!("plug the network cable of {node} in again"),
         Action::Partition => format!("unplug the network cable of {node}"),
@@ -231,7 +231,7 @@ mod tests {
         let isolated = Now { isolated: true, ..now };
         assert!(real(Action::Partition, "beta", isolated).contains("in again"));
         let frozen = Now { frozen: true, ..now };
-        assert!(real(Action::Freeze, "beta", frozen).contains("resume"));
+        assert!(real(Action::Freeze, "beta", frozen).contains("CONT"));
         assert!(real(Action::Restart, "beta", now).contains("systemctl start bossd"));
     }
 }
