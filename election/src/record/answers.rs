@@ -73,6 +73,7 @@ impl Proxy {
             // N1: otherwise it would be read and written again without a pause.
             self.has_failed(now, true, REFUSES_CONDITION.to_owned());
             self.failures.refuses_condition = true;
+            self.failures.write = Some(FailedWrite::WhileReadable);
         }
     }
 

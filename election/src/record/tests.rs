@@ -327,7 +327,17 @@ fn a_store_that_fails_is_asked_with_pauses() {
 fn a_read_ends_the_failure_of_a_write_if_reads_have_failed_too() {
     let mut alpha = Server::leading();
     alpha.pass_with(Way::Fails, 20);
+    assert!(alpha.proxy.failures.write.is_some());
     assert!(alpha.is_good_after_a_read());
+}
+
+#[test]
+fn an_outage_does_not_explain_a_single_refused_condition() {
+    let mut alpha = Server::leading();
+    alpha.way = Way::SaysChanged;
+    alpha.pass_until(|it| it.proxy.failures.refuses_condition);
+    alpha.pass_with(Way::Fails, 20);
+    assert!(!alpha.is_good_after_a_read());
 }
 
 #[test]

@@ -46,6 +46,9 @@ pub(super) struct Seat {
     setbacks: Setbacks,
     /// The id of the latest write of the record.
     last_write: Option<u64>,
+    /// A write of the record has failed. The proxy may count on the store again after a mere read, so a trial
+    /// has to follow that.
+    doubts_writes: bool,
     /// Since when each report has had a trouble, also in seconds since 1970.
     failing_since: Option<(Moment, u64)>,
     /// The end of the credentials in use.
@@ -71,6 +74,7 @@ impl Seat {
             signature: SignatureWait::default(),
             setbacks: Setbacks::default(),
             last_write: None,
+            doubts_writes: false,
             failing_since: None,
             expiry: None,
             told: LoggedState::default(),
@@ -116,6 +120,11 @@ impl Seat {
         if !self.fitness.is_at_rest() {
             return None;
         }
+        let is_back = |proxy: &Proxy| proxy.view(now).trouble.is_none();
+        if self.doubts_writes && self.proxy.as_ref().is_some_and(is_back) && all_are_here() {
+            self.doubts_writes = false;
+            self.trial.repeat_now();
+        }
         if self.trial.begins(now) {
             return Some(StoreWork::TryWrite);
         }
@@ -140,6 +149,7 @@ impl Seat {
                     _ => None,
                 };
                 if self.last_write == Some(id) && matches!(answer, StoreAnswer::Failed { .. }) {
+                    self.doubts_writes = true;
                     self.trial.repeat_soon(now);
                 }
                 self.setbacks.answered(now, id, &answer, look_up);

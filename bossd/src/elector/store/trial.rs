@@ -143,6 +143,11 @@ impl WriteTrial {
         self.due = self.due.filter(|due| due.over_when_either(soon)).or(Some(soon));
     }
 
+    /// The store is back from a failure.
+    pub(super) fn repeat_now(&mut self) {
+        self.due = Some(Moment::default());
+    }
+
     /// A write has succeeded. The next trial is due in an hour at the latest.
     pub(super) fn repeat_later(&mut self, now: Moment) {
         self.due.get_or_insert(now.plus(AFTER_SUCCESS));

@@ -100,6 +100,33 @@ fn a_new_server_tries_a_write_an_hour_after_its_first_check() {
 }
 
 #[test]
+fn a_write_is_tried_at_once_when_the_store_is_back_from_an_outage_in_which_one_failed() {
+    let (mut node, mut seat) = (beta(), seat());
+    let recent = FitnessResult { checked_s: clock::wall_s(), ..verdict(None) };
+    seat.handle(&mut node, StoreResult::Checked(Ok(recent)));
+    let mut later = clock::now();
+    let mut read = |seat: &mut Seat, node: &mut Node, answer| {
+        later = later.plus(Span::from_secs(60));
+        seat.proxy.as_mut().expect("it is fit").advance(later, node);
+        let id = seat.request().expect("a read").id;
+        seat.handle(node, answered(id, answer, Origin::Unknown));
+    };
+    let tries = |seat: &mut Seat, node: &Node, all_are_here| {
+        matches!(seat.due_work(clock::now(), node, || all_are_here), Some(StoreWork::TryWrite))
+    };
+    let failed = StoreAnswer::Failed { why: "no route".to_owned() };
+    read(&mut seat, &mut node, failed.clone());
+    seat.last_write = Some(1);
+    seat.handle(&mut node, answered(1, failed, Origin::Unknown));
+    assert!(!tries(&mut seat, &node, true), "it could not show anything");
+    read(&mut seat, &mut node, StoreAnswer::Missing);
+    assert!(!tries(&mut seat, &node, false), "it could delay a failover");
+    assert!(tries(&mut seat, &node, true));
+    seat.handle(&mut node, StoreResult::Tried(TrialResult::MayWrite(Span::ZERO)));
+    assert!(!tries(&mut seat, &node, true));
+}
+
+#[test]
 fn an_old_read_without_a_record_does_not_end_the_wait_for_a_signature() {
     let (mut node, mut seat) = (beta(), seat());
     let new = authority_id(&Authority::new().certificate()).expect("an authority");
