@@ -15,6 +15,7 @@ use anyhow::{Context, ensure};
 
 use crate::contender::{Boss, Contender, Service};
 use crate::field::pass;
+use crate::idle::change;
 use crate::installed::Installed;
 use crate::proc::running;
 
@@ -57,6 +58,8 @@ pub fn write_list() -> anyhow::Result<()> {
 
 /// Adds the functions that this cluster calls at rest.
 fn trace(mut cluster: Boss, all: &[Function], used: &mut Used) -> anyhow::Result<()> {
+    // A server with a history runs more code. The installed cluster has none.
+    change(&mut cluster, FAILOVERS, FOR_FAILOVERS);
     let boss = cluster.settled();
     let follower = (boss + 1) % cluster.hosts();
     // Most hooks are scripts, whose first line is checked every second.
@@ -147,6 +150,9 @@ const HEAD: &str = "\
 ";
 /// `bossd/build.rs` divides the list at this line.
 const ONLY_THE_BOSS: &str = "[boss]";
+/// More than the history keeps.
+const FAILOVERS: u32 = 70;
+const FOR_FAILOVERS: Duration = Duration::from_secs(180);
 /// What follows from the start is over by then.
 const SETTLING: Duration = Duration::from_secs(15);
 /// Some work is done only once a minute.

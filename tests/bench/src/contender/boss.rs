@@ -223,12 +223,7 @@ impl Contender for Boss {
     }
 
     fn knows(&self, fault: Fault) -> bool {
-        match fault {
-            Fault::Ill => self.service != Service::None,
-            // A server that was cut off can need a minute until it counts on the store again.
-            Fault::Unplugged => self.store.is_none(),
-            _ => true,
-        }
+        fault != Fault::Ill || self.service != Service::None
     }
 
     fn inflict(&mut self, fault: Fault, host: usize) {

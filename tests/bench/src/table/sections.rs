@@ -60,7 +60,7 @@ pub(super) fn of_duties(part: &Part) -> String {
     let columns: Vec<_> = columns.iter().map(String::as_str).collect();
     table(&mut text, part, &columns, |part, name, what| spread(part, name, what, two_places));
     text.push_str("\nMemory over another minute at rest, after the given number of failovers. Every second failover of \
-         boss is caused by a network failure, except in the pair, where all are planned.\n\n");
+         boss is caused by a network failure.\n\n");
     let [boss, follower] = ["boss", "follower"].map(duties::memory_later);
     table(&mut text, part, &[duties::FAILOVERS, &boss, &follower], |part, name, what| {
         spread(part, name, what, if what == duties::FAILOVERS { count } else { two_places })
