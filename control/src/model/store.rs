@@ -12,7 +12,8 @@ pub struct StoreStatus {
     /// How long the latest answer took, without a wait for a name server.
     #[serde(default)]
     pub took_ms: Option<u64>,
-    /// The same for the slowest answer since the elector has started.
+    /// The same for the slowest answer since the elector has started. Answers around the time
+    /// when the other server connects do not count.
     #[serde(default)]
     pub longest_ms: Option<u64>,
     /// When the store was last tested, in seconds since 1970.

@@ -8,7 +8,7 @@ use crate::moment::{Moment, Span};
 use crate::mutant::Mutant;
 use crate::node::{Mode, Node};
 
-use super::proxy::{Cover, FailedWrite, Failures, Found, Known, Outstanding, Proxy, Purpose, Seen};
+use super::proxy::{Cover, Failures, Found, Known, Outstanding, Proxy, Purpose, Seen};
 use super::{Record, StoreAnswer, Tag};
 
 /// For how long a failed write counts although reads succeed. Some stores let a server only read.
@@ -32,24 +32,16 @@ impl Proxy {
         let says_changed = matches!(answer, StoreAnswer::Changed);
         let was_said_changed = std::mem::replace(&mut self.is_said_changed, says_changed);
         let is_untrue = was_said_changed && self.shows_no_change(&answer);
-        let Failures { last, refuses_condition, .. } = self.failures;
+        let Failures { last, of_write, refuses_condition, .. } = self.failures;
         // If the store has said that wrongly before, only the next read shows whether writes work.
         let writes_work = if says_changed {
             !refuses_condition
         } else {
             write.is_some() || (was_said_changed && !is_untrue)
         };
-        let read_suffices = match self.failures.write {
-            None => true,
-            // N7: a leader writes again, which also keeps the failed write from landing late.
-            Some(FailedWrite::InOutage) if !matches!(node.standing, Mode::Leader(_)) => true,
-            Some(_) => last.plus(WRITE_FAILED).over_when_both(now),
-        };
-        if writes_work || read_suffices {
+        if writes_work || !of_write || last.plus(WRITE_FAILED).over_when_both(now) {
             self.failures = Failures::default();
             self.view.trouble = None;
-        } else {
-            self.failures.write = Some(FailedWrite::WhileReadable);
         }
         self.answered_at = Some(now);
         match answer {
@@ -73,7 +65,6 @@ impl Proxy {
             // N1: otherwise it would be read and written again without a pause.
             self.has_failed(now, true, REFUSES_CONDITION.to_owned());
             self.failures.refuses_condition = true;
-            self.failures.write = Some(FailedWrite::WhileReadable);
         }
     }
 
@@ -91,13 +82,9 @@ impl Proxy {
     pub(super) fn has_failed(&mut self, now: Moment, is_write: bool, why: String) {
         self.is_stale = true;
         self.view.trouble = Some(why);
-        let write = match self.failures.write {
-            None if is_write => Some(FailedWrite::Unexplained),
-            Some(FailedWrite::Unexplained) if !is_write => Some(FailedWrite::InOutage),
-            known => known,
-        };
-        let count = self.failures.count.saturating_add(1);
-        self.failures = Failures { count, last: now, write, ..self.failures };
+        let Failures { count, of_write, .. } = self.failures;
+        let (count, of_write) = (count.saturating_add(1), of_write || is_write);
+        self.failures = Failures { count, last: now, of_write, ..self.failures };
     }
 
     fn has_read(&mut self, now: Moment, found: Found) {

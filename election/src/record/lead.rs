@@ -70,7 +70,7 @@ impl Proxy {
             (false, _) if self.is_stale => Span::ZERO,
             (false, _) if self.broken.is_some() => WHILE_BROKEN,
             (false, _) if self.is_another_life() => UNTIL_BOUND,
-            (false, _) if self.failures.write.is_some() => WRITE_FAILED,
+            (false, _) if self.failures.of_write => WRITE_FAILED,
             (false, _) => RARELY,
         };
         let again = node.promise.until.minus(BEFORE_CAMPAIGN);
@@ -137,7 +137,7 @@ impl Proxy {
             // N10: the other server may have seen it lose a write, and waits for a higher term.
             let is_behind = record.term < leader.term;
             // N7: only a write shows that writes work again.
-            let is_due = is_old || is_behind || self.failures.write.is_some();
+            let is_due = is_old || is_behind || self.failures.of_write;
             if is_covered || record.promise.is_some() || !knows_itself || is_due {
                 let next = Record { promise: None, ..led(node, leader.term, record) };
                 self.write(now, node, Purpose::Release, next);

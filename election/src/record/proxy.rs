@@ -8,7 +8,7 @@ use crate::jitter::Jitter;
 use crate::message::{Envelope, Message};
 use crate::moment::{Moment, Span};
 use crate::mutant::Mutant;
-use crate::node::Node;
+use crate::node::{Mode, Node};
 use crate::ready::Effect;
 
 use super::votes::{AskedPreVote, AskedVote, OTHERS_FIRST};
@@ -84,6 +84,8 @@ pub struct Proxy {
     pub(super) view: StoreView,
     pub(super) answered_at: Option<Moment>,
     pub(super) failures: Failures,
+    /// N7: whether both servers had a vote and were connected at the last look.
+    was_whole: bool,
 }
 
 /// The requests that have failed since the last answer.
@@ -91,21 +93,10 @@ pub struct Proxy {
 pub(super) struct Failures {
     pub count: u32,
     pub last: Moment,
-    /// `None` if all of them were reads.
-    pub write: Option<FailedWrite>,
+    /// One of them was a write. A read that succeeds does not end them then.
+    pub of_write: bool,
     /// N1: the store has refused a write although the record had not changed.
     pub refuses_condition: bool,
-}
-
-/// N7: what the reads have shown since a write failed.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum FailedWrite {
-    /// No read has ended yet.
-    Unexplained,
-    /// The next read failed too: the store was out of reach.
-    InOutage,
-    /// A read succeeded: the store may let this server only read.
-    WhileReadable,
 }
 
 /// The last record that was seen.
@@ -209,6 +200,7 @@ impl Proxy {
             view: StoreView::default(),
             answered_at: None,
             failures: Failures::default(),
+            was_whole: false,
         }
     }
 
@@ -268,6 +260,7 @@ impl Proxy {
             let why = format!("no answer within {}", late.patience);
             self.has_failed(now, late.write.is_some(), why);
         }
+        self.notice_return(node);
         self.judge(now, node);
         self.doubt_confirmation(node);
         let told = self.tell(now, node);
@@ -284,6 +277,25 @@ impl Proxy {
             node.handle_message(now, reply);
         }
         told || !replies.is_empty()
+    }
+
+    /// N7: has the record read when both servers are there again. The boss has probably written a promise
+    /// meanwhile, and requests may have failed only because a cable was pulled.
+    fn notice_return(&mut self, node: &Node) {
+        let mut servers = node.hard.state.members.voting().filter(|name| **name != self.store);
+        let is_here = |name: &NodeId| *name == self.me || node.is_connected(name);
+        let is_whole = servers.next().is_some_and(is_here) && servers.next().is_some_and(is_here);
+        if std::mem::replace(&mut self.was_whole, is_whole) || !is_whole {
+            return;
+        }
+        let Failures { count, of_write, refuses_condition, .. } = self.failures;
+        let leads = matches!(node.standing, Mode::Leader(_));
+        // A leader writes again, which also keeps the failed write from landing late.
+        if refuses_condition || leads && (of_write || count == 0) {
+            return;
+        }
+        self.failures = Failures { count, ..Failures::default() };
+        self.read_at = None;
     }
 
     /// Returns whether the store can be asked now. After a failure it is left alone for a while, which

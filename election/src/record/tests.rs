@@ -192,13 +192,15 @@ impl Server {
         self.pass_until(|it| begun.elapsed(it.now) >= Span::from_secs(seconds));
     }
 
-    /// Reads the record like a follower, and returns whether the store counts as good afterwards.
-    fn is_good_after_a_read(&mut self) -> bool {
-        self.proxy.read(self.now, &self.node);
-        let read = self.proxy.request().expect("the read");
-        let answer = self.store.answer(read.order);
-        self.proxy.handle_answer(self.now, &self.node, read.id, answer);
-        self.proxy.tell(self.now, &mut self.node);
+    /// Connects beta, and returns whether the store counts as good at once. It answers only one request.
+    fn is_good_after_return(&mut self) -> bool {
+        self.node.handle_connected(self.now, &NodeId::new("beta"), Incarnation(2));
+        if let Some(request) = self.follow_up() {
+            assert_eq!(request.order, StoreOrder::Read);
+            let answer = self.store.answer(request.order);
+            self.proxy.handle_answer(self.now, &self.node, request.id, answer);
+            self.follow_up();
+        }
         let is_good = self.proxy.view(self.now).trouble.is_none();
         assert_eq!(self.node.is_connected(&NodeId::new("tie")), is_good);
         is_good
@@ -324,40 +326,29 @@ fn a_store_that_fails_is_asked_with_pauses() {
 }
 
 #[test]
-fn a_read_ends_the_failure_of_a_write_if_reads_have_failed_too() {
-    let mut alpha = Server::leading();
-    alpha.pass_with(Way::Fails, 20);
-    assert!(alpha.proxy.failures.write.is_some());
-    assert!(alpha.is_good_after_a_read());
+fn a_follower_counts_on_the_store_as_soon_as_the_other_server_is_back() {
+    for way in [Way::Fails, Way::RefusesWrites] {
+        let mut alpha = Server::leading();
+        alpha.pass_with(way, 20);
+        assert!(alpha.proxy.failures.of_write && alpha.node.standing() != Standing::Leader);
+        assert!(alpha.is_good_after_return());
+    }
 }
 
 #[test]
-fn an_outage_does_not_explain_a_single_refused_condition() {
+fn the_return_of_the_other_server_does_not_excuse_a_refused_condition() {
     let mut alpha = Server::leading();
-    alpha.way = Way::SaysChanged;
-    alpha.pass_until(|it| it.proxy.failures.refuses_condition);
-    alpha.pass_with(Way::Fails, 20);
-    assert!(!alpha.is_good_after_a_read());
+    alpha.pass_with(Way::SaysChanged, 20);
+    assert!(!alpha.is_good_after_return());
 }
 
 #[test]
-fn a_read_does_not_end_the_failure_of_a_write_for_a_leader() {
+fn a_leader_whose_write_has_failed_has_to_write_again_although_the_other_server_is_back() {
     let mut alpha = Server::leading();
     alpha.way = Way::Fails;
     alpha.pass_until(|it| !it.node.is_connected(&NodeId::new("tie")));
     assert_eq!(alpha.node.standing(), Standing::Leader);
-    assert!(!alpha.is_good_after_a_read());
-}
-
-#[test]
-fn a_read_does_not_end_the_failure_of_a_store_that_refuses_only_writes() {
-    for way in [Way::RefusesWrites, Way::SaysChanged] {
-        let mut alpha = Server::leading();
-        alpha.pass_with(way, 20);
-        assert!(!alpha.is_good_after_a_read());
-        alpha.pass_with(Way::Fails, 20);
-        assert!(!alpha.is_good_after_a_read(), "the outage does not explain the refusals");
-    }
+    assert!(!alpha.is_good_after_return());
 }
 
 #[test]

@@ -196,7 +196,7 @@ impl StoreMember {
         all_are_here: impl Fn() -> bool,
     ) {
         let Some(seat) = self.seat.as_mut().filter(|_| self.thread.is_some()) else { return };
-        if let Some(work) = seat.due_work(now, node, all_are_here) {
+        if let Some(work) = seat.due_work(now, node, all_are_here()) {
             self.order(work);
         }
     }

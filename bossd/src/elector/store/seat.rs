@@ -44,6 +44,8 @@ pub(super) struct Seat {
     pub(super) rival: LastRival,
     signature: SignatureWait,
     setbacks: Setbacks,
+    /// Whether the other servers were connected at the last look.
+    were_here: bool,
     /// The id of the latest write of the record.
     last_write: Option<u64>,
     /// A write of the record has failed. The proxy may count on the store again after a mere read, so a trial
@@ -73,6 +75,7 @@ impl Seat {
             rival: LastRival::default(),
             signature: SignatureWait::default(),
             setbacks: Setbacks::default(),
+            were_here: true,
             last_write: None,
             doubts_writes: false,
             failing_since: None,
@@ -104,14 +107,17 @@ impl Seat {
         &mut self,
         now: Moment,
         node: &Node,
-        all_are_here: impl Fn() -> bool,
+        all_are_here: bool,
     ) -> Option<StoreWork> {
-        if let Some(stop) = self.weekly_check.take_if(|_| !all_are_here()) {
+        if !std::mem::replace(&mut self.were_here, all_are_here) && all_are_here {
+            self.setbacks.other_is_back(now);
+        }
+        if let Some(stop) = self.weekly_check.take_if(|_| !all_are_here) {
             stop.store(true, Ordering::Relaxed);
         }
         // A good verdict must not follow at once on the bad one of a probe. A trial writes the same object.
         let is_idle = !self.probing.is_running() && !self.trial.is_running();
-        if is_idle && self.fitness.begins(now, clock::wall_s(), &all_are_here) {
+        if is_idle && self.fitness.begins(now, clock::wall_s(), || all_are_here) {
             self.log_first_check();
             let stop = Arc::default();
             self.weekly_check = self.fitness.is_good().then(|| Arc::clone(&stop));
@@ -121,14 +127,14 @@ impl Seat {
             return None;
         }
         let is_back = |proxy: &Proxy| proxy.view(now).trouble.is_none();
-        if self.doubts_writes && self.proxy.as_ref().is_some_and(is_back) && all_are_here() {
+        if self.doubts_writes && self.proxy.as_ref().is_some_and(is_back) && all_are_here {
             self.doubts_writes = false;
             self.trial.repeat_now();
         }
         if self.trial.begins(now) {
             return Some(StoreWork::TryWrite);
         }
-        let is_whole = || all_are_here() && node.is_connected(&self.store);
+        let is_whole = || all_are_here && node.is_connected(&self.store);
         // N7: a leader writes the record itself.
         let with_record = node.standing() != Standing::Leader;
         self.probing.begins(now, is_whole).then_some(StoreWork::Probe { with_record })

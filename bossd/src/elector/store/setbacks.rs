@@ -7,6 +7,8 @@ use election::{Moment, Span, StoreAnswer};
 
 /// The proxy gives up one request a second at most, and each ends within a few.
 const MOST_OPEN: usize = 16;
+/// After an outage of the network, the other server connects this long after the store has answered, at most.
+const UNTIL_CONNECTED: Span = Span::from_secs(5);
 
 #[derive(Default)]
 pub(super) struct Setbacks {
@@ -17,7 +19,12 @@ pub(super) struct Setbacks {
     success: Option<(Moment, Span)>,
     /// When the latest request with a good answer left, and how long the store took for it.
     latest: (Moment, Span),
+    /// The slowest answer that is too old to be excused by [`Setbacks::other_is_back`].
     longest: Span,
+    /// The slower answers since, with the time when they came. Each is slower than the one before.
+    slower: VecDeque<(Moment, Span)>,
+    /// When the other server connected last.
+    connected: Moment,
 }
 
 impl Setbacks {
@@ -37,10 +44,34 @@ impl Setbacks {
         } else {
             self.success = Some((now, sent.elapsed(now)));
             let took = sent.elapsed(now).minus(look_up);
-            self.longest = self.longest.max(took);
+            if sent.boot < self.connected.boot {
+                return;
+            }
+            self.settle(now);
+            if took > self.longest() {
+                self.slower.push_back((now, took));
+            }
             if self.latest.0.over_when_either(sent) {
                 self.latest = (sent, took);
             }
+        }
+    }
+
+    /// The other server has connected. The network of this one may have been away until a moment ago, so
+    /// the store is not to blame for the time of recent answers and open requests.
+    pub(super) fn other_is_back(&mut self, now: Moment) {
+        self.settle(now);
+        self.slower.clear();
+        self.latest.1 = self.latest.1.min(self.longest);
+        self.connected = now;
+    }
+
+    fn settle(&mut self, now: Moment) {
+        while let Some((_, took)) =
+            self.slower.front().filter(|(at, _)| at.elapsed(now) > UNTIL_CONNECTED)
+        {
+            self.longest = *took;
+            self.slower.pop_front();
         }
     }
 
@@ -51,7 +82,7 @@ impl Setbacks {
 
     /// The same for the slowest one. Answers that the proxy has given up count too.
     pub(super) fn longest(&self) -> Span {
-        self.longest
+        self.slower.back().map_or(self.longest, |(_, took)| *took)
     }
 
     /// Returns what went wrong during a `lease` that ends now.
@@ -92,6 +123,21 @@ mod tests {
             Some("its last answer took 300 ms")
         );
         assert_eq!(setbacks.during(lease, at(1_800)), None);
+    }
+
+    #[test]
+    fn the_store_is_not_blamed_for_an_outage_that_ends_with_the_return_of_the_other_server() {
+        let mut setbacks = Setbacks::default();
+        let request = |setbacks: &mut Setbacks, sent, answered| {
+            setbacks.sent(at(sent), sent);
+            setbacks.answered(at(answered), sent, &StoreAnswer::Missing, Span::ZERO);
+            (setbacks.latest().as_millis(), setbacks.longest().as_millis())
+        };
+        assert_eq!(request(&mut setbacks, 0, 1_200), (1_200, 1_200));
+        assert_eq!(request(&mut setbacks, 3_000, 6_000), (3_000, 3_000));
+        setbacks.other_is_back(at(7_000));
+        assert_eq!(request(&mut setbacks, 5_000, 7_500), (1_200, 1_200));
+        assert_eq!(request(&mut setbacks, 7_000, 9_000), (2_000, 2_000));
     }
 
     #[test]

@@ -112,7 +112,7 @@ fn a_write_is_tried_at_once_when_the_store_is_back_from_an_outage_in_which_one_f
         seat.handle(node, answered(id, answer, Origin::Unknown));
     };
     let tries = |seat: &mut Seat, node: &Node, all_are_here| {
-        matches!(seat.due_work(clock::now(), node, || all_are_here), Some(StoreWork::TryWrite))
+        matches!(seat.due_work(clock::now(), node, all_are_here), Some(StoreWork::TryWrite))
     };
     let failed = StoreAnswer::Failed { why: "no route".to_owned() };
     read(&mut seat, &mut node, failed.clone());
@@ -245,10 +245,10 @@ fn the_status_does_not_blame_the_store_for_a_slow_name_server() {
 fn the_weekly_check_waits_for_a_trial_that_writes_its_object() {
     let (mut node, mut seat) = (beta(), seat());
     seat.handle(&mut node, StoreResult::Recalled(Some(verdict(None))));
-    assert!(matches!(seat.due_work(clock::now(), &node, || false), Some(StoreWork::TryWrite)));
-    assert!(seat.due_work(clock::now(), &node, || true).is_none());
+    assert!(matches!(seat.due_work(clock::now(), &node, false), Some(StoreWork::TryWrite)));
+    assert!(seat.due_work(clock::now(), &node, true).is_none());
     seat.handle(&mut node, StoreResult::Tried(TrialResult::MayWrite(Span::ZERO)));
-    assert!(matches!(seat.due_work(clock::now(), &node, || true), Some(StoreWork::Check { .. })));
+    assert!(matches!(seat.due_work(clock::now(), &node, true), Some(StoreWork::Check { .. })));
 }
 
 #[test]
@@ -258,11 +258,11 @@ fn the_loss_of_the_other_server_stops_only_the_check_of_a_store_that_has_its_vot
     {
         let (mut node, mut seat, what) = (beta(), seat(), format!("{last:?}"));
         seat.handle(&mut node, StoreResult::Recalled(last));
-        let Some(StoreWork::Check { stop }) = seat.due_work(clock::now(), &node, || true) else {
+        let Some(StoreWork::Check { stop }) = seat.due_work(clock::now(), &node, true) else {
             panic!("no check after {what}");
         };
         for (all_are_here, is_stopped) in [(true, false), (false, stops), (true, stops)] {
-            assert!(seat.due_work(clock::now(), &node, || all_are_here).is_none());
+            assert!(seat.due_work(clock::now(), &node, all_are_here).is_none());
             assert_eq!(stop.load(Ordering::Relaxed), is_stopped, "{what}");
         }
     }
@@ -274,8 +274,8 @@ fn a_record_with_a_vote_is_probed_although_it_did_not_know_itself_when_it_was_re
     let (mut node, mut seat) = (beta(), seat());
     seat.handle(&mut node, StoreResult::Checked(Ok(verdict(None))));
     seat.is_unborn = true;
-    assert!(seat.due_work(clock::now(), &node, || true).is_none());
+    assert!(seat.due_work(clock::now(), &node, true).is_none());
     node.handle_connected(clock::now(), &seat.store, Incarnation(3));
-    let work = seat.due_work(clock::now(), &node, || true);
+    let work = seat.due_work(clock::now(), &node, true);
     assert!(matches!(work, Some(StoreWork::Probe { with_record: true })));
 }
