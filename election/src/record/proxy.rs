@@ -296,6 +296,8 @@ impl Proxy {
         }
         self.failures = Failures { count, ..Failures::default() };
         self.read_at = None;
+        // A read that has left during the outage would fail, and begin the next long pause.
+        self.outstanding.take_if(|it| count > 0 && it.write.is_none());
     }
 
     /// Returns whether the store can be asked now. After a failure it is left alone for a while, which

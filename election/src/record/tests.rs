@@ -336,6 +336,31 @@ fn a_follower_counts_on_the_store_as_soon_as_the_other_server_is_back() {
 }
 
 #[test]
+fn the_return_of_the_other_server_replaces_a_read_that_has_left_during_the_outage() {
+    let mut alpha = Server::leading();
+    alpha.pass_with(Way::Fails, 20);
+    alpha.way = Way::LosesAnswers;
+    alpha.pass_until(|it| it.proxy.outstanding.is_some());
+    assert!(alpha.is_good_after_return());
+}
+
+#[test]
+fn a_follower_reads_the_record_once_for_each_return_of_the_other_server() {
+    let mut alpha = Server::start("alpha", 1, Store::new(None));
+    alpha.pass_until(|it| it.requests == 1);
+    let beta = NodeId::new("beta");
+    for _ in 0..2 {
+        assert_eq!(alpha.follow_up(), None);
+        alpha.node.handle_connected(alpha.now, &beta, Incarnation(2));
+        let read = alpha.follow_up().expect("a read");
+        let answer = alpha.store.answer(read.order);
+        alpha.proxy.handle_answer(alpha.now, &alpha.node, read.id, answer);
+        assert_eq!(alpha.follow_up(), None);
+        alpha.node.handle_lost(alpha.now, &beta);
+    }
+}
+
+#[test]
 fn the_return_of_the_other_server_does_not_excuse_a_refused_condition() {
     let mut alpha = Server::leading();
     alpha.pass_with(Way::SaysChanged, 20);

@@ -48,7 +48,7 @@ pub(super) struct Seat {
     were_here: bool,
     /// The id of the latest write of the record.
     last_write: Option<u64>,
-    /// A write of the record has failed. The proxy may count on the store again after a mere read, so a trial
+    /// A write of the record has failed or was late. The proxy may count on the store again after a mere read, so a trial
     /// has to follow that.
     doubts_writes: bool,
     /// Since when each report has had a trouble, also in seconds since 1970.
@@ -154,7 +154,10 @@ impl Seat {
                     StoreAnswer::Failed { why } if why.contains(NO_ADDRESS) => Some(why.clone()),
                     _ => None,
                 };
-                if self.last_write == Some(id) && matches!(answer, StoreAnswer::Failed { .. }) {
+                let patience = node.state().timing.store_patience();
+                let is_late = self.setbacks.waited(now, id).is_some_and(|it| it > patience);
+                let has_failed = is_late || matches!(answer, StoreAnswer::Failed { .. });
+                if self.last_write == Some(id) && has_failed {
                     self.doubts_writes = true;
                     self.trial.repeat_soon(now);
                 }

@@ -19,6 +19,8 @@ pub(super) struct Setbacks {
     success: Option<(Moment, Span)>,
     /// When the latest request with a good answer left, and how long the store took for it.
     latest: (Moment, Span),
+    /// The fastest answer. It takes the place of a latest one that is excused.
+    shortest: Option<Span>,
     /// The slowest answer that is too old to be excused by [`Setbacks::other_is_back`].
     longest: Span,
     /// The slower answers since, with the time when they came. Each is slower than the one before.
@@ -35,6 +37,11 @@ impl Setbacks {
         self.open.push_back((id, now));
     }
 
+    /// Returns for how long a request has been open.
+    pub(super) fn waited(&self, now: Moment, id: u64) -> Option<Span> {
+        self.open.iter().find(|(open, _)| *open == id).map(|(_, sent)| sent.elapsed(now))
+    }
+
     /// `look_up` is the part of its time in which the request has waited for a name server.
     pub(super) fn answered(&mut self, now: Moment, id: u64, answer: &StoreAnswer, look_up: Span) {
         let place = self.open.iter().position(|(open, _)| *open == id);
@@ -43,10 +50,8 @@ impl Setbacks {
             self.failure = Some((now, why.clone()));
         } else {
             self.success = Some((now, sent.elapsed(now)));
-            let took = sent.elapsed(now).minus(look_up);
-            if sent.boot < self.connected.boot {
-                return;
-            }
+            let took = sent.elapsed(now).minus(look_up).min(self.connected.elapsed(now));
+            self.shortest = Some(self.shortest.map_or(took, |before| before.min(took)));
             self.settle(now);
             if took > self.longest() {
                 self.slower.push_back((now, took));
@@ -62,7 +67,9 @@ impl Setbacks {
     pub(super) fn other_is_back(&mut self, now: Moment) {
         self.settle(now);
         self.slower.clear();
-        self.latest.1 = self.latest.1.min(self.longest);
+        if self.success.is_some_and(|(at, _)| at.elapsed(now) <= UNTIL_CONNECTED) {
+            self.latest.1 = self.shortest.unwrap_or_default();
+        }
         self.connected = now;
     }
 
@@ -133,10 +140,12 @@ mod tests {
             setbacks.answered(at(answered), sent, &StoreAnswer::Missing, Span::ZERO);
             (setbacks.latest().as_millis(), setbacks.longest().as_millis())
         };
-        assert_eq!(request(&mut setbacks, 0, 1_200), (1_200, 1_200));
+        assert_eq!(request(&mut setbacks, 0, 40), (40, 40));
+        assert_eq!(request(&mut setbacks, 100, 1_400), (1_300, 1_300));
         assert_eq!(request(&mut setbacks, 3_000, 6_000), (3_000, 3_000));
         setbacks.other_is_back(at(7_000));
-        assert_eq!(request(&mut setbacks, 5_000, 7_500), (1_200, 1_200));
+        assert_eq!((setbacks.latest().as_millis(), setbacks.longest().as_millis()), (40, 1_300));
+        assert_eq!(request(&mut setbacks, 5_000, 7_500), (500, 1_300));
         assert_eq!(request(&mut setbacks, 7_000, 9_000), (2_000, 2_000));
     }
 

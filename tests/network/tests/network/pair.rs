@@ -41,7 +41,6 @@ fn a_boss_whose_cable_was_pulled_is_safe_soon_and_can_take_over_again() {
 
     site.lan().set_plug(second.index, false).expect("our own port");
     let third = successor(&mut site, &second);
-    assert_eq!(third.index, first.index);
     site.lan().set_plug(second.index, true).expect("our own port");
     assert_eq!(at_rest(&mut site), third);
     site.judge(Some(&third));

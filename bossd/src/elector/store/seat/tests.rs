@@ -127,6 +127,21 @@ fn a_write_is_tried_at_once_when_the_store_is_back_from_an_outage_in_which_one_f
 }
 
 #[test]
+fn a_late_write_is_excused_when_the_other_server_is_back_and_causes_a_trial() {
+    let (mut node, mut seat) = (beta(), seat());
+    let recent = FitnessResult { checked_s: clock::wall_s(), ..verdict(None) };
+    seat.handle(&mut node, StoreResult::Checked(Ok(recent)));
+    seat.setbacks.sent(clock::now().minus(Span::from_secs(2)), 1);
+    seat.last_write = Some(1);
+    let written = StoreAnswer::Swapped { tag: Tag("1".into()) };
+    seat.handle(&mut node, answered(1, written, Origin::Unknown));
+    assert!(seat.due_work(clock::now(), &node, false).is_none());
+    assert!(seat.report(clock::now(), None).longest >= Span::from_secs(2));
+    assert!(matches!(seat.due_work(clock::now(), &node, true), Some(StoreWork::TryWrite)));
+    assert_eq!(seat.report(clock::now(), None).longest, Span::ZERO);
+}
+
+#[test]
 fn an_old_read_without_a_record_does_not_end_the_wait_for_a_signature() {
     let (mut node, mut seat) = (beta(), seat());
     let new = authority_id(&Authority::new().certificate()).expect("an authority");
