@@ -84,7 +84,7 @@ impl Boss {
             plan = with_record(plan, &store.address("bench"));
         }
         let place = |host| {
-            let enter = ["ip", "netns", "exec", lan.host(host).name()];
+            let enter = ["ip", "netns", "exec", lan.host(host).name(), "env", tunables()];
             let mut address = listen(host);
             address.set_port(address.port() + number);
             Place { address, launcher: enter.map(OsString::from).to_vec() }
@@ -191,6 +191,13 @@ impl Boss {
         };
         self.daemon(host).into_iter().find(has_option)
     }
+}
+
+/// Returns the variable with which the packaged unit sets up the C library.
+fn tunables() -> &'static str {
+    let unit = include_str!("../../../../packaging/systemd/bossd.service");
+    let mut variables = unit.lines().filter_map(|line| line.strip_prefix("Environment="));
+    variables.find(|it| it.starts_with("GLIBC_TUNABLES=")).expect("the unit sets it")
 }
 
 impl Contender for Boss {
