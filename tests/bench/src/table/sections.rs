@@ -52,8 +52,7 @@ pub(super) fn of_duties(part: &Part) -> String {
         "## Cost of addresses and checks\n\nMegabytes (PSS), percent of one processor, and wake-ups of \
          threads per second, with four virtual addresses and four checks and without them, over one \
          minute. Memory is the median of nine readings. bossd has the `GLIBC_TUNABLES` of its unit. \
-         `main process` and `worker` are those of the \
-         boss; only bossd with checks or tasks has a worker.\n\n"
+         `main process` and `worker` are those of the boss; only bossd with checks or tasks has a worker.\n\n"
             .to_owned();
     let all = ["boss", "follower", "main process", "worker"].into_iter();
     let columns = all.flat_map(|it| [duties::memory(it), duties::cpu(it), duties::wake_ups(it)]);
