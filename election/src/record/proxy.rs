@@ -35,6 +35,7 @@ const MOST_WRITES: usize = 8;
 /// 3. Send [`Proxy::request`] to the thread that talks to the store. Its answer goes to
 ///    [`Proxy::handle_answer`], and then from 1.
 /// 4. Arm the timer with the smaller of [`Node::wake`] and [`Proxy::wake`].
+#[expect(clippy::struct_excessive_bools, reason = "they belong to different rules")]
 pub struct Proxy {
     pub(super) store: NodeId,
     pub(super) me: NodeId,

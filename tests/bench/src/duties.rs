@@ -76,7 +76,9 @@ fn after_failovers(settings: &Settings, all: &mut [Box<dyn Contender>], part: &m
         vec![(FAILOVERS.to_owned(), f64::from(count))]
     });
     for (name, figures) in made {
-        figures.iter().for_each(|(what, figure)| part.add(&name, what, *figure));
+        for (what, figure) in figures {
+            part.add(&name, &what, figure);
+        }
     }
     let mut watched = Vec::new();
     for contender in all {

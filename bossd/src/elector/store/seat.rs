@@ -23,6 +23,7 @@ use crate::elector::view::store_status::StoreFacts;
 use crate::tls::AuthorityId;
 use crate::{clock, journal};
 
+#[expect(clippy::struct_excessive_bools, reason = "each is a fact of its own")]
 pub(super) struct Seat {
     pub(super) number: u64,
     store: NodeId,
@@ -48,8 +49,8 @@ pub(super) struct Seat {
     were_here: bool,
     /// The id of the latest write of the record.
     last_write: Option<u64>,
-    /// A write of the record has failed or was late. The proxy may count on the store again after a mere read, so a trial
-    /// has to follow that.
+    /// A write of the record has failed or was late. The proxy may count on the store again after a mere read,
+    /// so a trial has to follow that.
     doubts_writes: bool,
     /// Since when each report has had a trouble, also in seconds since 1970.
     failing_since: Option<(Moment, u64)>,

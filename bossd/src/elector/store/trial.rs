@@ -18,7 +18,7 @@ pub(super) const FIRST_PAUSE: Span = Span::from_secs(5);
 pub(super) const LONGEST_PAUSE: Span = Span::from_secs(12);
 /// The pause after a trial that has succeeded. The permissions of a store can change at any time.
 const AFTER_SUCCESS: Span = Span::from_secs(3600);
-/// The proxy forgets a refused write after a minute. A failover is over long before this.
+/// The proxy forgets a failed write after a minute. A failover is over long before this.
 const AFTER_FAILED_WRITE: Span = Span::from_secs(30);
 /// The checks of a reload have four seconds.
 pub(super) const FOR_NEW_FILES: Duration = Duration::from_secs(3);
