@@ -1,11 +1,10 @@
 //! Paths that drop large packets without telling the sender, as many tunnels do.
 
 use control::model::Level;
-use harness::store::{is_free, with_record};
-use network::{Options, RemoteStore, Site, plan};
+use network::{Options, Site, plan};
 
 use crate::observers::{add_absent_members, prepare_with_observer};
-use crate::{allowed, others, successor};
+use crate::{allowed, others, pair, successor};
 
 /// The least that bossd(8) asks of a path with IPv4.
 const ENOUGH: u16 = 1_228;
@@ -23,17 +22,11 @@ fn a_pair_fails_over_through_a_narrow_path_to_its_store() {
     if !allowed() {
         return;
     }
-    let mut plan = with_record(plan(2), &RemoteStore::address_of("web"));
-    plan.timing = "profile = \"pair\"".to_owned();
-    let mut site = Site::prepare(&plan, Options::default());
-    let store = RemoteStore::start(site.lan()).expect("a store");
+    let (mut site, store) = pair::prepare();
     store.space().drop_larger_than(ENOUGH).expect("a rule");
     narrow(&site);
     site.start_all().expect("started");
-    let first = site.until("a record with a vote", |seen| {
-        let boss = harness::agreed(seen)?;
-        is_free(seen[boss.index].status()?).then_some(boss)
-    });
+    let first = pair::at_rest(&mut site);
     site.power_off(first.index);
     successor(&mut site, &first);
 }

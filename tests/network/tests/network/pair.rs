@@ -7,8 +7,17 @@ use network::{Options, RemoteStore, Site, plan};
 
 use crate::{allowed, successor};
 
+/// Returns two servers that are not started yet, and their store.
+pub(crate) fn prepare() -> (Site, RemoteStore) {
+    let mut plan = with_record(plan(2), &RemoteStore::address_of("web"));
+    plan.timing = String::from("profile = \"pair\"");
+    let site = Site::prepare(&plan, Options::default());
+    let store = RemoteStore::start(site.lan()).expect("a store");
+    (site, store)
+}
+
 /// Waits until the boss does not need the record.
-fn at_rest(site: &mut Site) -> Acting {
+pub(crate) fn at_rest(site: &mut Site) -> Acting {
     site.until("a record with a vote and without a promise", |seen| {
         let boss = agreed(seen)?;
         is_free(seen[boss.index].status()?).then_some(boss)
@@ -20,10 +29,7 @@ fn a_boss_whose_cable_was_pulled_is_safe_soon_and_can_take_over_again() {
     if !allowed() {
         return;
     }
-    let mut plan = with_record(plan(2), &RemoteStore::address_of("web"));
-    plan.timing = "profile = \"pair\"".to_owned();
-    let mut site = Site::prepare(&plan, Options::default());
-    let _store = RemoteStore::start(site.lan()).expect("a store");
+    let (mut site, _store) = prepare();
     site.start_all().expect("started");
     let first = at_rest(&mut site);
     site.lan().set_plug(first.index, false).expect("our own port");
