@@ -120,9 +120,9 @@ impl Node {
 }
 
 /// Returns whether `other` is a later state of the cluster that `mine` belongs to: both record a
-/// boss of the same epoch, or a quorum of the voters of `mine` have the same life in `other`. If
-/// not, most disks were wiped, and `other` may be the state of a cluster that was founded anew. Its
-/// epochs are higher than those of `mine`.
+/// boss of the same epoch, or `other` knows the incarnations of a quorum of the voters of `mine`, as
+/// bound or as replaced. If not, most disks were wiped, and `other` may be the state of a cluster
+/// that was founded anew. Its epochs are higher than those of `mine`.
 pub(crate) fn is_same_cluster(mine: &ClusterState, other: &ClusterState) -> bool {
     if mine.history.iter().any(|entry| other.history.contains(entry)) {
         return true;
@@ -130,7 +130,50 @@ pub(crate) fn is_same_cluster(mine: &ClusterState, other: &ClusterState) -> bool
     let voters = mine.members.iter().filter(|(_, member)| member.kind.votes());
     let same = voters.filter(|(name, member)| {
         let theirs = other.members.find(name).and_then(|it| it.incarnation);
-        member.incarnation.is_some() && member.incarnation == theirs
+        member.incarnation.is_some_and(|life| {
+            theirs == Some(life) || other.replaced.iter().any(|former| former.incarnation == life)
+        })
     });
     same.count() >= mine.members.quorum()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cluster_state::Policy;
+    use crate::id::Incarnation;
+    use crate::members::{Address, Kind, Member, Members};
+    use crate::timing::{Profile, Timing};
+
+    /// A state without a history, whose three voters have had these incarnations in turn.
+    fn after(lives: &[[u128; 3]]) -> ClusterState {
+        let members = |lives: &[u128; 3]| {
+            let voters = ["alpha", "beta", "gamma"].into_iter().zip(lives).map(|(name, life)| {
+                let member = Member::new(Address::Host(name.to_owned(), 26_770), Kind::Voter, 0);
+                (NodeId::new(name), Member { incarnation: Some(Incarnation(*life)), ..member })
+            });
+            Members::new(voters).expect("valid")
+        };
+        let mut state =
+            ClusterState::unborn(members(&lives[0]), Timing::of(Profile::Lan), Policy::default());
+        for next in &lives[1..] {
+            let before = std::mem::replace(&mut state.members, members(next));
+            state.remember_replaced(&before);
+        }
+        state
+    }
+
+    #[test]
+    fn a_cluster_that_has_replaced_most_voters_is_the_same_one() {
+        let mine = after(&[[1, 2, 3]]);
+        assert!(is_same_cluster(&mine, &after(&[[1, 2, 3], [4, 2, 3], [4, 5, 3]])));
+        assert!(is_same_cluster(&mine, &after(&[[1, 2, 3], [4, 2, 3], [4, 5, 3], [4, 5, 6]])));
+    }
+
+    #[test]
+    fn a_cluster_that_wiped_voters_have_founded_is_another_one() {
+        let mine = after(&[[1, 2, 3]]);
+        assert!(!is_same_cluster(&mine, &after(&[[4, 5, 3]])));
+        assert!(!is_same_cluster(&mine, &after(&[[4, 5, 3], [4, 5, 6], [7, 5, 6]])));
+    }
 }

@@ -1,7 +1,8 @@
 //! Scripts: one grammar for all. A line holds commands separated by `;`, and `#` begins a comment.
 //! The golden output is to the right of `->`, and on further lines that begin with it: the notes of
 //! level Info and Warn that the line's commands caused, and what `show` printed. A command after
-//! `quietly` adds no notes to it: `quietly run until boss` is the set-up of most scripts.
+//! `quietly` adds no notes to it: `quietly run until boss` is the set-up of most scripts. A line
+//! that begins with `repeat N;` runs its other commands N times.
 
 mod cluster;
 mod commands;
@@ -115,7 +116,14 @@ impl Stage {
         self.printed.clear();
         self.quiet.clear();
         self.line = self.world.as_ref().map_or(0, |w| w.log.len());
-        for command in words::commands(code) {
+        let commands = words::commands(code);
+        let (times, commands) = match commands.split_first() {
+            Some((first, rest)) if first.len() == 2 && first[0] == "repeat" => {
+                (first[1].parse().map_err(|_| format!("no number: {}", first[1]))?, rest)
+            }
+            _ => (1, commands.as_slice()),
+        };
+        for command in std::iter::repeat_n(commands, times).flatten() {
             let words: Vec<&str> = command.iter().map(String::as_str).collect();
             self.command(&words).map_err(|why| format!("{}: {why}", words.join(" ")))?;
             if let Some(violation) = self.world.as_ref().and_then(|w| w.oracle.violations.first()) {
