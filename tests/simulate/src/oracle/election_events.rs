@@ -96,8 +96,10 @@ impl Oracle {
         let is_excused = self.intervals.is_asleep_or_dazed(now, leader);
         let Some(until) = node.unreleased_lease().filter(|_| !is_excused) else { return };
         let lasts = here.clock.soonest(now, until);
-        // M2: the lease rests on the members on the leader's disk.
-        let members = &here.disk.state.members;
+        // M2: the lease rests on the members on the leader's disk. A write can end while the leader is
+        // stopped, and then it learns of that only after its earlier inputs.
+        let (known, written) = (node.kept_state(), &*here.disk.state);
+        let members = &if known.version < written.version { known } else { written }.members;
         let voters = hosts.iter().enumerate().filter(|(_, host)| members.has_vote(&host.name));
         let ends = voters.map(|(voter, host)| {
             if voter == leader {
