@@ -121,8 +121,8 @@ impl Node {
 
 /// Returns whether `other` is a later state of the cluster that `mine` belongs to: both record a
 /// boss of the same epoch, or `other` knows the incarnations of a quorum of the voters of `mine`, as
-/// bound or as replaced. If not, most disks were wiped, and `other` may be the state of a cluster
-/// that was founded anew. Its epochs are higher than those of `mine`.
+/// bound or as former ones. If not, most disks were wiped, and `other` may be the state of another
+/// cluster that those nodes have founded. Its epochs are higher than those of `mine`.
 pub(crate) fn is_same_cluster(mine: &ClusterState, other: &ClusterState) -> bool {
     if mine.history.iter().any(|entry| other.history.contains(entry)) {
         return true;

@@ -86,6 +86,20 @@ impl KnownNodes {
         }
     }
 
+    /// Accepts a node that may be in the version after this node's own, while no member can tell. It is
+    /// accepted beside earlier callers, because those may never send a list.
+    fn admit(&mut self, own: Version, caller: PeerAddress) {
+        let version = Version { index: own.index + 1, ..own };
+        match &mut self.newer {
+            Some((known, callers)) if *known == version => {
+                callers.retain(|it| it.name != caller.name);
+                callers.push(caller);
+                self.is_outdated = true;
+            }
+            _ => self.learn(version, vec![caller]),
+        }
+    }
+
     /// Handles that a node got the leader's cluster state, or was lost.
     pub(crate) fn told(&mut self, node: &NodeId) {
         self.is_outdated |= self.untold.remove(node).is_some();
@@ -187,8 +201,8 @@ impl Driver {
         let seen = self.node.snapshot(clock::now());
         if seen.leader.is_none() || seen.promise_left == Span::ZERO {
             // No known member leads, so perhaps none can tell. The core decides what it believes.
-            let version = Version { index: state.version.index + 1, ..state.version };
-            self.learn_members(version, vec![PeerAddress { name, address, votes: true }]);
+            self.wait_for_voters();
+            self.roster.admit(state.version, PeerAddress { name, address, votes: true });
         }
         for link in links.iter().filter(|link| link.connected) {
             self.ask_for_members(&link.peer);
@@ -214,11 +228,15 @@ impl Driver {
     pub(crate) fn learn_members(&mut self, version: Version, members: Vec<PeerAddress>) {
         let me = self.background.me().as_str();
         if members.iter().any(|member| member.votes && member.name != me) {
-            // This has an effect only if this node could found a cluster alone. The leader of these
-            // voters sends it the cluster state.
-            self.node.wait_for_others(clock::now().plus(Span::from_secs(1 << 25)));
+            self.wait_for_voters();
         }
         self.roster.learn(version, members);
+    }
+
+    /// This has an effect only if this node could found a cluster alone. The leader of the other
+    /// voters sends it the cluster state.
+    fn wait_for_voters(&mut self) {
+        self.node.wait_for_others(clock::now().plus(Span::from_secs(1 << 25)));
     }
 
     /// M6: hands the leader's cluster state to the core, which finds out that this node was removed.
@@ -331,5 +349,23 @@ mod tests {
         roster.take(&new, false, |_| true);
         assert_eq!(names(&roster), ["alpha", "delta"]);
         assert_eq!(roster.newer, None);
+    }
+
+    #[test]
+    fn each_unknown_caller_is_accepted_until_one_of_them_sends_a_list() {
+        let mut roster = KnownNodes::default();
+        let old = state(2, &["alpha"]);
+        roster.take(&old, false, |_| true);
+        for name in ["gamma", "delta", "gamma"] {
+            let (name, address) = (name.to_owned(), "10.0.0.2:26770".to_owned());
+            roster.admit(old.version, PeerAddress { name, address, votes: true });
+            assert!(!roster.is_current(&old, false));
+            roster.take(&old, false, |_| true);
+        }
+        assert_eq!(names(&roster), ["alpha", "delta", "gamma"]);
+        let list = MemberList::of(&state(9, &["alpha", "delta"]), false);
+        let (version, members) = list.read().expect("valid");
+        roster.learn(version, members);
+        assert_eq!(names(&roster), ["alpha", "delta"]);
     }
 }

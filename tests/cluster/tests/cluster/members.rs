@@ -110,6 +110,37 @@ fn a_server_is_added_by_one_command_and_becomes_boss_and_another_is_removed() {
     bed.judge(Some(&second));
 }
 
+/// The only voter that beta knows is gone, and the history has none of the bosses that it knows.
+#[test]
+fn a_member_returns_after_all_voters_were_replaced_and_many_bosses_have_passed() {
+    let mut plan = quick(&["alpha", "beta", "delta"]);
+    plan.members[1].kind = Kind::Observer;
+    let mut bed = Bed::prepare(&plan);
+    let address = without_delta(&bed);
+    for index in 0..2 {
+        bed.start_node(index).expect("started");
+    }
+    let first = bed.boss();
+    bed.agree_on(&first);
+    bed.host_dies(1);
+    changed(&bed, 0, &["add", "delta", &address]);
+    bed.start_node(2).expect("started");
+    all_say(&mut bed, "delta has a vote", |status| votes(status, "delta"));
+    for to in ["delta", "alpha"].into_iter().cycle().take(65) {
+        let switchover = || ctl(&bed, 0, &["switchover", "--to", to, "--wait"]).0;
+        until("a switchover", || (switchover() == Some(0)).then_some(()));
+    }
+    all_say(&mut bed, "a history without the first boss", |status| {
+        status.history.iter().all(|entry| entry.epoch != first.epoch)
+    });
+    changed(&bed, 2, &["remove", "alpha"]);
+    bed.host_dies(0);
+    let last = bed.boss();
+    bed.start_node(1).expect("started");
+    bed.agree_on(&last);
+    bed.judge(Some(&last));
+}
+
 #[test]
 fn one_command_makes_the_boss_hand_over_and_removes_it_or_changes_its_kind() {
     let mut bed = Bed::start(&quick(&["alpha", "beta", "gamma", "delta"]));
