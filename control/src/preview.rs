@@ -55,7 +55,8 @@ pub struct Preview {
     /// The node that would take over; `None` if none exists or the boss stays.
     pub successor: Option<String>,
     /// Every member except the one that the command takes out of service: first those that can
-    /// become boss, then the others, each group in order of preference.
+    /// become boss, then the others, each group in order of preference. Empty if no leader has
+    /// answered.
     pub candidates: Vec<Candidate>,
 }
 

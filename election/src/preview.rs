@@ -4,7 +4,7 @@
 use crate::command::{Command, CommandError};
 use crate::id::{Epoch, NodeId};
 use crate::moment::Moment;
-use crate::node::Node;
+use crate::node::{Mode, Node};
 use crate::preference::compare;
 
 /// The result that a command would have now. Only the leader knows whether other nodes are fit.
@@ -20,7 +20,8 @@ pub struct Preview {
     /// while the cluster is paused.
     pub successor: Option<NodeId>,
     /// All members except the one that the command excludes, each with the reason why it could not
-    /// be boss. Nodes without a reason come first, then the preferred ones.
+    /// be boss. Nodes without a reason come first, then the preferred ones. Empty if this node does not
+    /// lead.
     pub candidates: Vec<(NodeId, Option<String>)>,
 }
 
@@ -54,6 +55,9 @@ impl Node {
     }
 
     fn candidates(&self, now: Moment, out: Option<&NodeId>) -> Vec<(NodeId, Option<String>)> {
+        if !matches!(self.standing, Mode::Leader(_)) {
+            return Vec::new();
+        }
         let prefer = &self.hard.state.policy.prefer;
         let others = self.hard.state.members.iter().filter(|(name, _)| Some(*name) != out);
         let fit = self.contenders(now);

@@ -17,8 +17,10 @@ pub fn preview(preview: &Preview) -> String {
     };
     page.item("boss", &boss);
     page.item(if preview.accepted { "yes" } else { "no" }, &preview.text);
-    page.blank();
-    page.text.push_str(&candidates(preview));
+    if !preview.candidates.is_empty() {
+        page.blank();
+        page.text.push_str(&candidates(preview));
+    }
     page.text
 }
 

@@ -9,7 +9,8 @@ pub struct StoreStatus {
     /// The time since the last answer of the store; `None` before the first.
     #[serde(default)]
     pub answered_ms: Option<u64>,
-    /// How long the latest answer took, without a wait for a name server.
+    /// How long the latest answer took, without a wait for a name server. If it came just before the other
+    /// server connected, the fastest answer so far stands for it.
     #[serde(default)]
     pub took_ms: Option<u64>,
     /// The same for the slowest answer since the elector has started. Answers around the time

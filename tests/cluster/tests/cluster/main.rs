@@ -49,6 +49,7 @@ mod pair_authority;
 mod pair_check;
 mod pair_founding;
 mod pair_move;
+mod pair_outlook;
 mod pair_store;
 mod pause;
 mod playground;

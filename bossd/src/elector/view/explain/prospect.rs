@@ -33,7 +33,8 @@ pub(super) fn if_lost(about: &ExplainedNode<'_>) -> String {
     if let Some(text) = boss.and_then(|boss| store_grounds::prospect(about, boss)) {
         return format!("{if_it_died}, {text}");
     }
-    if let Some(text) = store_grounds::promised_away(about).filter(|_| boss.is_none()) {
+    let waits = store_grounds::promised_away(about).or_else(|| store_grounds::given_way(about));
+    if let Some(text) = waits.filter(|_| boss.is_none()) {
         return format!("{if_it_died}, {text}");
     }
     // The successor needs the store, and this node's own view of it does not count.

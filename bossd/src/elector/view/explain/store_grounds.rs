@@ -104,6 +104,19 @@ pub(super) fn promised_away(about: &ExplainedNode<'_>) -> Option<String> {
     ))
 }
 
+/// N11: returns what happens while this server leaves the election to the other one.
+pub(super) fn given_way(about: &ExplainedNode<'_>) -> Option<String> {
+    let (status, left) = (about.status, about.snapshot.gives_way_for);
+    let mut servers = status.members.iter().filter(|it| it.voter && it.store.is_none());
+    let other = servers.find(|it| it.name != status.node && !it.connected)?;
+    (left > Span::ZERO).then(|| {
+        format!(
+            "{} waits {left} more, so that {} can take over if it runs",
+            status.node, other.name
+        )
+    })
+}
+
 /// Returns how much longer a failover takes until the boss has released the record (N8), and why.
 pub(super) fn delay(about: &ExplainedNode<'_>, boss: &str) -> Option<(Span, String)> {
     let (tie, store) = store_status::of(about.status)?;
@@ -174,6 +187,11 @@ mod tests {
         let found = explain(&picture, Moment::default(), "beta").expect("a member");
         let (_, text) = told(&found, "N11").expect("told");
         assert!(text.contains("leaves gamma to the other server, 12.0 s left"), "{text}");
+        let status = picture.status_mut();
+        (status.boss, status.members[0].connected) = (None, false);
+        let found = explain(&picture, Moment::default(), "beta").expect("a member");
+        let waits = "as things are, beta waits 12.0 s more, so that alpha can take over if it runs";
+        assert_eq!(found.if_lost, waits);
     }
 
     /// Returns beta's prediction. Beta is the boss, alpha could follow it, and gamma is a store.

@@ -72,7 +72,9 @@ impl Background {
             boss: boss(snapshot, own_phase, self.chronicle.acts_for(now)),
             reported_boss: self.reported_boss(now, snapshot, links),
             this: self.this_node(snapshot, &members),
-            moving: is_moving(snapshot, self.chronicle.without(now)),
+            // A node without a quorum does not know what the others do.
+            moving: connected >= state.members.quorum()
+                && is_moving(snapshot, self.chronicle.without(now)),
             // The posture has the advice for two voters.
             notes: versions(&members, state.member_changes == MemberChanges::Frozen)
                 .into_iter()
@@ -375,6 +377,18 @@ mod tests {
         let picture = background.paint(Moment::default(), snapshot, Vec::new());
         let alarms = &picture.status().alarms;
         assert!(!alarms.iter().any(|alarm| alarm.text.contains("delta")), "{alarms:?}");
+    }
+
+    #[test]
+    fn a_node_without_a_quorum_does_not_say_that_the_boss_moves() {
+        let mut background = background(Ok(()));
+        let mut snapshot = snapshot();
+        background.paint(Moment::default(), snapshot.clone(), Vec::new());
+        snapshot.boss = None;
+        Arc::make_mut(&mut snapshot.state).claim = Claim::None;
+        let picture = background.paint(Moment::default(), snapshot.clone(), Vec::new());
+        assert!(is_moving(&snapshot, background.chronicle.without(Moment::default())));
+        assert_eq!((picture.status().quorum.connected, picture.status().moving), (1, false));
     }
 
     #[test]
