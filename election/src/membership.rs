@@ -204,6 +204,16 @@ impl Node {
         (!disk_ok).then_some("its disk refuses writes; make room there")
     }
 
+    /// M1: returns the changes of members that wait for a later version, oldest first.
+    pub fn waiting_changes(&self) -> Vec<&MemberChange> {
+        let Mode::Leader(leader) = &self.standing else { return Vec::new() };
+        let changes = leader.commands.iter().filter_map(|(_, command)| match command {
+            Command::Member(change) => Some(change),
+            _ => None,
+        });
+        changes.collect()
+    }
+
     /// Returns whether a quorum of `members` has answered this leader within L.
     pub(crate) fn has_answers_of_quorum(&self, members: &Members, now: Moment) -> bool {
         members.voting().filter(|voter| self.is_answering(voter, now)).count() >= members.quorum()

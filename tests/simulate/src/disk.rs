@@ -3,7 +3,9 @@
 
 use std::sync::Arc;
 
-use election::{ClusterState, HardState, Incarnation, Kind, Member, Members, Write, Written};
+use election::{
+    ClusterState, HardState, Incarnation, Kind, Member, MemberChange, Members, Node, Write, Written,
+};
 use world::prelude::*;
 use world::{ElectorInput, HostId, MILLI};
 
@@ -179,11 +181,11 @@ impl World {
         let committed = self.oracle.newest_committed();
         let known = self.cluster.hosts.iter().flat_map(|host| {
             let unsynced = host.unsynced.as_ref().map(|hard| &hard.state);
-            let node = host.elector.as_ref().map(|elector| elector.node.state());
-            [Some(&host.disk.state), unsynced, node]
+            let of_node = host.elector.iter().flat_map(|elector| coming_states(&elector.node));
+            [Some(&host.disk.state), unsynced].into_iter().flatten().cloned().chain(of_node)
         });
-        let known = known.flatten().chain(self.state_in_record());
-        known.filter(|state| state.version >= committed).cloned().collect()
+        let known = known.chain(self.state_in_record().cloned());
+        known.filter(|state| state.version >= committed).collect()
     }
 
     /// Returns whether the state on this host's disk binds its own incarnation.
@@ -197,6 +199,32 @@ impl World {
         let member = self.cluster.hosts[host].disk.state.members.find(&other.name);
         member.is_some_and(|member| member.incarnation == Some(other.incarnation))
     }
+}
+
+/// The node's state, and those that the changes which wait there may lead to. Each may be refused.
+pub(crate) fn coming_states(node: &Node) -> Vec<Arc<ClusterState>> {
+    let mut states = vec![Arc::clone(node.state())];
+    for change in node.waiting_changes() {
+        let next: Vec<_> = states.iter().filter_map(|state| changed(state, change)).collect();
+        for state in next {
+            if !states.contains(&state) {
+                states.push(state);
+            }
+        }
+    }
+    states
+}
+
+/// The state with the votes after a change, or `None` if that list is not valid.
+pub(crate) fn changed(state: &ClusterState, change: &MemberChange) -> Option<Arc<ClusterState>> {
+    let members = state.members.iter().filter_map(|(name, member)| match change {
+        MemberChange::Remove { node } if node == name => None,
+        MemberChange::SetKind { node, kind } if node == name => {
+            Some((name.clone(), Member { kind: *kind, ..member.clone() }))
+        }
+        _ => Some((name.clone(), member.clone())),
+    });
+    Some(Arc::new(ClusterState { members: Members::new(members).ok()?, ..state.clone() }))
 }
 
 /// The state in which the members that wait for a vote have it. A leader may give it before it knows

@@ -1,12 +1,13 @@
 //! When faults happen, which host they hit, how long they last, and the commands of operators.
 
 use election::{
-    ClusterState, Command, CommandError, Epoch, Health, Kind, Marker, Member, MemberChange,
-    MemberChanges, Members, NodeId, Settings, Span,
+    Command, CommandError, Epoch, Health, Kind, Marker, MemberChange, MemberChanges, NodeId,
+    Settings, Span,
 };
 use world::prelude::*;
 use world::{HostId, MILLI, SECOND};
 
+use crate::disk::{changed, coming_states};
 use crate::fault::Fault;
 use crate::random::Random;
 use crate::rules::Rule;
@@ -284,20 +285,12 @@ impl World {
     fn goes_on_after(&self, leader: Option<HostId>, change: &MemberChange) -> bool {
         let leader = leader.and_then(|leader| self.cluster.hosts[leader].elector.as_ref());
         let Some(elector) = leader else { return false };
-        let mut state = ClusterState::clone(elector.node.state());
-        let members = state.members.iter().filter_map(|(name, member)| match change {
-            MemberChange::Remove { node } if node == name => None,
-            MemberChange::SetKind { node, kind } if node == name => {
-                Some((name.clone(), Member { kind: *kind, ..member.clone() }))
-            }
-            _ => Some((name.clone(), member.clone())),
-        });
-        // The leader refuses a list that is not valid.
-        let Ok(members) = Members::new(members) else { return true };
-        state.members = members;
         let bound = |host: &HostId| self.is_intact(*host);
         let bound: Vec<_> = (0..self.cluster.hosts.len()).filter(bound).collect();
-        self.suffice(&bound, self.life_of_record(), &state)
+        // The leader refuses a list that is not valid.
+        let mut after =
+            coming_states(&elector.node).into_iter().filter_map(|it| changed(&it, change));
+        after.all(|state| self.suffice(&bound, self.life_of_record(), &state))
     }
 
     /// Returns whether the elector of `host` considers itself connected to that node.
