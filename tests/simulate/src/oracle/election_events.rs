@@ -77,7 +77,14 @@ impl Oracle {
         self.had_lease = self.leases.is_live(host, at);
         match self.leases.holds(host, lease, (now, at), node.term()) {
             Change::None => {}
-            Change::Longer => self.is_backed(now, host, h),
+            Change::Longer { before } => {
+                // After a clock was set back, only the reading of that clock may have grown. The
+                // lease then ends as before, and may still rest on an earlier list (M1).
+                let lasts = |until| here.clock.soonest(now, until);
+                if lease.is_some_and(|until| lasts(until) > lasts(before)) {
+                    self.is_backed(now, host, h);
+                }
+            }
             Change::Begins => {
                 self.rules.taken(Rule::L1);
                 self.is_backed(now, host, h);

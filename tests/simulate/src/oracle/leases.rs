@@ -21,7 +21,7 @@ struct Lease {
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Change {
     None,
-    Longer,
+    Longer { before: Moment },
     Begins,
 }
 
@@ -50,9 +50,8 @@ impl Leases {
                 Change::None
             }
             Some(lease) if !lease.is_over && !lease.until.over_when_either(here) => {
-                lease.until = until;
                 lease.term = term;
-                Change::Longer
+                Change::Longer { before: std::mem::replace(&mut lease.until, until) }
             }
             _ => {
                 *lease = Some(Lease { until, is_over, since: now, term });
