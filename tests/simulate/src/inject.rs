@@ -328,7 +328,9 @@ impl World {
         here.own.leaving |= command == Command::Leave;
         let text = if self.log.is_silent() { String::new() } else { format!("{command:?}") };
         let off = if let Command::Confirm { node } = &command { Some(node.clone()) } else { None };
-        let clears = matches!(command, Command::Clear { .. });
+        // A member that is removed loses its hold-off too.
+        let clears =
+            matches!(command, Command::Clear { .. } | Command::Member(MemberChange::Remove { .. }));
         let answer = elector.command(now, command);
         self.say(Some(host), || format!("command {text}: {answer:?}"));
         if clears {
