@@ -4,7 +4,8 @@
 use std::sync::Arc;
 
 use election::{
-    ClusterState, HardState, Incarnation, Kind, Member, MemberChange, Members, Node, Write, Written,
+    ClusterState, HardState, Incarnation, Kind, Member, MemberChange, Members, Node, NodeId, Write,
+    Written,
 };
 use world::prelude::*;
 use world::{ElectorInput, HostId, MILLI};
@@ -145,9 +146,11 @@ impl World {
         // A node ignores an incarnation that it does not know, so the two make no quorum.
         let strangers = |a: &HostId| hosts.iter().any(|b| !self.has_bound(*a, *b));
         // A new directory has the first list. Hosts with new ones may be a quorum of it (M8).
+        let is_lost = |name: &NodeId| hosts.iter().all(|it| self.cluster.hosts[*it].name != *name);
         let suffice = |state: &Arc<ClusterState>| {
             self.suffice(hosts, record, state)
-                && self.suffice(hosts, record, &with_next_votes(state))
+                && self.suffice(hosts, record, &with_next_votes(state, |_| true))
+                && self.suffice(hosts, record, &with_next_votes(state, is_lost))
         };
         !hosts.iter().any(strangers) && self.possible_states().iter().all(suffice)
     }
@@ -227,11 +230,11 @@ pub(crate) fn changed(state: &ClusterState, change: &MemberChange) -> Option<Arc
     Some(Arc::new(ClusterState { members: Members::new(members).ok()?, ..state.clone() }))
 }
 
-/// The state in which the members that wait for a vote have it. A leader may give it before it knows
-/// that their disk is lost.
-fn with_next_votes(state: &ClusterState) -> ClusterState {
+/// The state in which these members have the vote that they wait for. A leader may give it before it
+/// knows that their disk is lost, and before it gives the others theirs.
+fn with_next_votes(state: &ClusterState, gets: impl Fn(&NodeId) -> bool) -> ClusterState {
     let members = state.members.iter().map(|(name, member)| {
-        let kind = member.returns_as.unwrap_or(member.kind);
+        let kind = member.returns_as.filter(|_| gets(name)).unwrap_or(member.kind);
         (name.clone(), Member { kind, ..member.clone() })
     });
     let members = Members::new(members).unwrap_or_else(|_| state.members.clone());
