@@ -191,9 +191,17 @@ impl Node {
             Mode::Leader(leader) => leader.progress.get(node),
             _ => None,
         };
+        let is_store = self.hard.state.members.store().is_some_and(|(name, _)| name == node);
+        // The last answer of the bound incarnation may be recent although that is gone.
+        let bound = self.hard.state.members.find(node).and_then(|member| member.incarnation);
+        let peer = self.peers.get(node).filter(|_| !is_store);
+        if peer.zip(bound).is_some_and(|(peer, bound)| peer.incarnation != bound) {
+            return Some(
+                "it has a new state directory; let it be readmitted, or remove and add it,",
+            );
+        }
         let supports_until = progress.and_then(|progress| progress.supports_until);
         if supports_until.is_none_or(|until| until.over_when_either(now)) {
-            let is_store = self.hard.state.members.store().is_some_and(|(name, _)| name == node);
             return Some(if is_store {
                 "its store does not answer the leader; try `bossctl store check`"
             } else {
