@@ -145,8 +145,8 @@ impl World {
     pub(crate) fn go_on(&self, hosts: &[HostId], record: Option<Incarnation>) -> bool {
         // A node ignores an incarnation that it does not know, so the two make no quorum.
         let strangers = |a: &HostId| hosts.iter().any(|b| !self.has_bound(*a, *b));
-        // A new directory has the first list. Hosts with new ones may be a quorum of it (M8).
         let is_lost = |name: &NodeId| hosts.iter().all(|it| self.cluster.hosts[*it].name != *name);
+        // A new directory has the first list. Hosts with new ones may be a quorum of it (M8).
         let suffice = |state: &Arc<ClusterState>| {
             self.suffice(hosts, record, state)
                 && self.suffice(hosts, record, &with_next_votes(state, |_| true))
