@@ -191,17 +191,14 @@ impl Node {
             Mode::Leader(leader) => leader.progress.get(node),
             _ => None,
         };
-        let is_store = self.hard.state.members.store().is_some_and(|(name, _)| name == node);
-        // The last answer of the bound incarnation may be recent although that is gone.
-        let bound = self.hard.state.members.find(node).and_then(|member| member.incarnation);
-        let peer = self.peers.get(node).filter(|_| !is_store);
-        if peer.zip(bound).is_some_and(|(peer, bound)| peer.incarnation != bound) {
+        if self.has_other_directory(node) {
             return Some(
                 "it has a new state directory; let it be readmitted, or remove and add it,",
             );
         }
         let supports_until = progress.and_then(|progress| progress.supports_until);
         if supports_until.is_none_or(|until| until.over_when_either(now)) {
+            let is_store = self.hard.state.members.store().is_some_and(|(name, _)| name == node);
             return Some(if is_store {
                 "its store does not answer the leader; try `bossctl store check`"
             } else {
@@ -227,9 +224,17 @@ impl Node {
         members.voting().filter(|voter| self.is_answering(voter, now)).count() >= members.quorum()
     }
 
-    /// Returns whether `node` is this leader or has answered it within L.
+    /// Returns whether a server has connected with another incarnation than the bound one. The last
+    /// answer of that may be recent, but no further one will come.
+    fn has_other_directory(&self, node: &NodeId) -> bool {
+        let server = self.hard.state.members.find(node).filter(|it| !it.address.is_store());
+        let bound = server.and_then(|member| member.incarnation);
+        self.peers.get(node).zip(bound).is_some_and(|(peer, bound)| peer.incarnation != bound)
+    }
+
+    /// Returns whether `node` is this leader, or has answered it within L and is not known to be gone.
     fn is_answering(&self, node: &NodeId, now: Moment) -> bool {
-        *node == self.me || !self.is_unheard(node, now)
+        *node == self.me || !(self.is_unheard(node, now) || self.has_other_directory(node))
     }
 
     /// Returns whether `node` would store the next version of this leader.
