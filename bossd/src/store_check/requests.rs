@@ -55,7 +55,8 @@ impl CheckedStore {
         let (address, caller) = (&self.address, &self.program);
         let store =
             |beside| ProgramStore { address: address.clone(), beside, caller: caller.clone() };
-        LocalSet::new().block_on(runtime, async {
+        let local = LocalSet::new();
+        let findings = local.block_on(runtime, async {
             let mut check = pin!(self.check_both(store(None), store(Some(suffix)), 1));
             tokio::select! {
                 biased;
@@ -70,7 +71,10 @@ impl CheckedStore {
                 _ = check => {}
             }
             Err("the check was interrupted".to_owned())
-        })
+        });
+        // The check can end before a call that it has given up.
+        local.block_on(runtime, caller.stop());
+        findings
     }
 
     /// Checks that the place of the record is free or has the cluster's record, and then the object

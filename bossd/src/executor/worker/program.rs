@@ -217,10 +217,39 @@ async fn start(
     let started = tokio::task::spawn_blocking(move || {
         let started = start_here(command, &path, user.as_ref(), &spared);
         drop(in_progress);
-        started
+        started.map(|started| Unclaimed(Some(started)))
     });
     let started = started.await.unwrap_or_else(|error| Err(error.to_string()));
-    started.map_err(|why| format!("cannot start: {why}"))
+    started.map(Unclaimed::claim).map_err(|why| format!("cannot start: {why}"))
+}
+
+/// Waits until no thread starts a program any more. If the runtime ends before, the start fails, but
+/// its process runs on.
+pub(super) async fn until_none_starts() {
+    while STARTS.with_borrow(|starts| starts.values().any(|start| start.strong_count() > 0)) {
+        pause(BETWEEN_LOOKS).await;
+    }
+}
+
+/// A program that a thread has started. If its run was cut off meanwhile, nothing claims it, although it
+/// may have children already. Then it is killed with them.
+struct Unclaimed(Option<(Child, SparedGuard)>);
+
+impl Unclaimed {
+    fn claim(mut self) -> (Child, SparedGuard) {
+        self.0.take().expect("only this takes it")
+    }
+}
+
+impl Drop for Unclaimed {
+    fn drop(&mut self) {
+        let Some(main) = self.0.as_ref().and_then(|(child, _)| child.id()) else { return };
+        let group = Pid::from_raw(main.cast_signed());
+        // From here on it starts nothing, and its children keep their parents for the walk.
+        let _ = killpg(group, Signal::SIGSTOP);
+        ProgramTree::of(main).kill_once();
+        let _ = killpg(group, Signal::SIGKILL);
+    }
 }
 
 fn start_here(
@@ -383,6 +412,7 @@ pub(super) const OF_CHECKS: &str = "BOSS_CHECK";
 pub(super) const OF_TASKS: &str = "BOSS_TASK";
 /// The time from SIGTERM to SIGKILL, as in keepalived.
 const UNTIL_KILL: Span = Span::from_secs(2);
+const BETWEEN_LOOKS: Span = Span::from_millis(5);
 /// The output is already in the pipe when a program ends.
 const DRAIN: Span = Span::from_millis(5);
 /// An answer is complete only when its pipes are closed. A filter of the program may end after it, and a

@@ -129,6 +129,7 @@ impl StoreProgram {
     pub(crate) async fn stop(&self) {
         self.is_stopped.send_replace(true);
         self.is_stopped.closed().await;
+        program::until_none_starts().await;
     }
 
     fn slot(&self) -> Result<CallNumber, String> {

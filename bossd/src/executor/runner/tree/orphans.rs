@@ -82,6 +82,11 @@ impl ProgramTree {
         signal(&self.0.processes, Signal::SIGTERM);
     }
 
+    /// Sends SIGKILL to these processes, for a caller that cannot wait for their end.
+    pub fn kill_once(&self) {
+        signal(&self.0.processes, Signal::SIGKILL);
+    }
+
     /// Kills these processes and what they have started since, but no other program. Returns those
     /// that have survived SIGKILL.
     pub async fn kill(self, spared: &Spared) -> Vec<i32> {

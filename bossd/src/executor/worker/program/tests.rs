@@ -73,6 +73,35 @@ async fn a_program_that_is_cut_off_ends_with_a_child_that_has_its_own_session_an
     eventually(|| !child.lives()).await;
 }
 
+/// On a busy host, a program can run before this thread hears that it has started.
+#[tokio::test]
+async fn a_program_that_is_cut_off_during_its_start_ends_with_its_children() {
+    let directory = tempfile::tempdir().expect("a directory");
+    // The first child stays below the program. The second is an orphan in its process group.
+    for (name, child) in [("below", "env -i setsid CHILD &"), ("orphan", "(env -i CHILD &) ;")] {
+        let (file, ready) = (directory.path().join(name), directory.path().join("ready"));
+        let sleeps = format!("sh -c 'echo $$ >{}; exec sleep 60'", file.display());
+        let _ = std::fs::remove_file(&ready);
+        let script =
+            format!("{} : >{}; sleep 60", child.replace("CHILD", &sleeps), ready.display());
+        let pid = || std::fs::read_to_string(&file).ok()?.trim().parse().ok();
+        let mut child = None;
+        let cut = async {
+            // Nothing else runs on this thread meanwhile.
+            let give_up = clock::now().plus(Span::from_secs(30));
+            while pid().is_none() || !ready.exists() {
+                assert!(!give_up.over_when_either(clock::now()), "{script}");
+                std::thread::yield_now();
+            }
+            child = pid().and_then(Watched::of);
+            Interruption::Stop
+        };
+        assert!(ended(&script, cut).await.outcome.is_err());
+        let child = child.expect("it has run");
+        eventually(|| !child.lives()).await;
+    }
+}
+
 #[tokio::test]
 async fn a_run_ends_with_its_main_process_although_a_child_floods() {
     // Head ends only after the flood has filled the pipe several times.
@@ -100,7 +129,11 @@ async fn a_program_is_not_started_again_while_its_disk_does_not_answer() {
     STARTS.with_borrow_mut(|starts| starts.insert(key, Arc::downgrade(&hangs)));
     let run = super::run(&program, &spared, std::future::pending()).await;
     assert_eq!(run.outcome, Err("cannot start: its disk does not answer".to_owned()));
+    // A command that ends must wait for that start, or it leaves the process behind.
+    let mut waits = pin!(until_none_starts());
+    assert!(std::future::poll_fn(|cx| Poll::Ready(waits.as_mut().poll(cx))).await.is_pending());
     drop(hangs);
+    waits.await;
     assert_eq!(super::run(&program, &spared, std::future::pending()).await.outcome, Ok(()));
 }
 
