@@ -51,10 +51,7 @@ impl Node {
         let has_room = |name: &NodeId| !self.full_disks.contains(name);
         let votes = |name: &&NodeId| match members.store() {
             // N7: it gets no heartbeats while the servers suffice. N9: a new life has no vote yet.
-            Some((store, _)) if store == *name => {
-                let peer = self.peers.get(store).filter(|peer| peer.connected);
-                peer.is_some_and(|peer| self.hard.state.knows(store, peer.incarnation))
-            }
+            Some((store, _)) if store == *name => self.has_bound_record(store),
             _ => self.can_commit(name, now),
         };
         // H3

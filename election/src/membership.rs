@@ -151,9 +151,13 @@ impl Node {
             return Err(CommandError::MembersStay(why));
         }
         if !self.has_answers_of_quorum(&changed, now) {
-            let why = "too few of the voters that it would have answer, so the cluster would stop. \
-                       Bring the others back, or remove them first";
-            return Err(CommandError::MembersStay(why.to_owned()));
+            let gone = changed.voting().find_map(|it| Some((it, self.why_gone(it)?)));
+            let gone = gone.map(|(name, why)| format!(" ({name} {why})")).unwrap_or_default();
+            let why = format!(
+                "too few of the voters that it would have answer{gone}, so the cluster would stop. \
+                 Bring the others back, or remove them first"
+            );
+            return Err(CommandError::MembersStay(why));
         }
         let ready = self.is_one_step(&changed) && (!votes || self.is_caught_up(node));
         Ok(ready.then_some(changed))
@@ -191,13 +195,16 @@ impl Node {
             Mode::Leader(leader) => leader.progress.get(node),
             _ => None,
         };
-        if self.has_other_directory(node) {
+        // A server that is off may have its old directory again.
+        if self.has_other_directory(node) && self.peers.get(node).is_some_and(|it| it.connected) {
             return Some(
                 "it has a new state directory; let it be readmitted, or remove and add it,",
             );
         }
         let supports_until = progress.and_then(|progress| progress.supports_until);
-        if supports_until.is_none_or(|until| until.over_when_either(now)) {
+        if supports_until.is_none_or(|until| until.over_when_either(now))
+            || self.why_gone(node).is_some()
+        {
             let is_store = self.hard.state.members.store().is_some_and(|(name, _)| name == node);
             return Some(if is_store {
                 "its store does not answer the leader; try `bossctl store check`"
@@ -224,8 +231,18 @@ impl Node {
         members.voting().filter(|voter| self.is_answering(voter, now)).count() >= members.quorum()
     }
 
-    /// Returns whether a server has connected with another incarnation than the bound one. The last
-    /// answer of that may be recent, but no further one will come.
+    /// M1: returns why no further answer of a member will come, although its last one may be recent.
+    fn why_gone(&self, node: &NodeId) -> Option<&'static str> {
+        if self.hard.state.members.store().is_some_and(|(name, _)| name == node) {
+            return (!self.can_use_record(node)).then_some("cannot be used");
+        }
+        if self.stopped.contains(node) {
+            return Some("has stopped");
+        }
+        self.has_other_directory(node).then_some("has come with a new state directory")
+    }
+
+    /// Returns whether a server has connected with another incarnation than the bound one.
     fn has_other_directory(&self, node: &NodeId) -> bool {
         let server = self.hard.state.members.find(node).filter(|it| !it.address.is_store());
         let bound = server.and_then(|member| member.incarnation);
@@ -234,14 +251,14 @@ impl Node {
 
     /// Returns whether `node` is this leader, or has answered it within L and is not known to be gone.
     fn is_answering(&self, node: &NodeId, now: Moment) -> bool {
-        *node == self.me || !(self.is_unheard(node, now) || self.has_other_directory(node))
+        *node == self.me || (!self.is_unheard(node, now) && self.why_gone(node).is_none())
     }
 
     /// Returns whether `node` would store the next version of this leader.
     pub(crate) fn can_commit(&self, node: &NodeId, now: Moment) -> bool {
         let Mode::Leader(leader) = &self.standing else { return false };
         let can_write = leader.progress.get(node).is_none_or(|progress| progress.facts.disk_ok);
-        self.is_answering(node, now) && can_write && !self.stopped.contains(node)
+        self.is_answering(node, now) && can_write
     }
 
     /// Returns whether this leader has had no answer from `node` within L.

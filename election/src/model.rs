@@ -73,6 +73,7 @@ impl Node {
             released: _,
             peers: _,
             stopped: _,
+            is_record_broken: _,
             complaints: _,
             hold_off_ends,
             campaign,

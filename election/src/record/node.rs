@@ -42,15 +42,24 @@ impl Node {
             || leader.commands.iter().any(|(_, command)| matches!(command, Command::Member(_)))
     }
 
+    /// N9: returns whether this node has found the record with the bound incarnation.
+    pub(crate) fn has_bound_record(&self, store: &NodeId) -> bool {
+        let peer = self.peers.get(store).filter(|peer| peer.connected);
+        peer.is_some_and(|peer| self.hard.state.knows(store, peer.incarnation))
+    }
+
+    /// Returns whether the record could answer this node.
+    pub(crate) fn can_use_record(&self, store: &NodeId) -> bool {
+        self.has_bound_record(store) && !self.is_record_broken
+    }
+
     /// N7: returns whether a change to `members` has to wait for an answer of the record, which has
     /// given none because no leader needed it. A waiting command makes this leader need it.
     pub(crate) fn awaits_store(&self, changed: &NodeId, members: &Members, now: Moment) -> bool {
-        let Some((store, member)) = members.store().filter(|(_, it)| it.kind.votes()) else {
+        let Some((store, _)) = members.store().filter(|(_, it)| it.kind.votes()) else {
             return false;
         };
-        let peer = self.peers.get(store).filter(|peer| peer.connected);
-        let could_answer = peer.is_some_and(|peer| member.incarnation == Some(peer.incarnation));
-        could_answer
+        self.can_use_record(store)
             && self.is_unheard(store, now)
             && (changed == store || !self.has_answers_of_quorum(members, now))
     }

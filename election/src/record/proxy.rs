@@ -265,6 +265,7 @@ impl Proxy {
         self.judge(now, node);
         self.doubt_confirmation(node);
         let told = self.tell(now, node);
+        node.is_record_broken = self.broken.is_some();
         if self.may_ask(now, true) {
             self.answer_pre_vote(now, node);
         }
