@@ -87,11 +87,11 @@ impl KnownNodes {
     }
 
     /// Accepts a node that may be in the version after this node's own, while no member can tell. It is
-    /// accepted beside earlier callers, because those may never send a list.
+    /// accepted beside earlier callers and the members of a newer list, because those may never answer.
     fn admit(&mut self, own: Version, caller: PeerAddress) {
         let version = Version { index: own.index + 1, ..own };
         match &mut self.newer {
-            Some((known, callers)) if *known == version => {
+            Some((known, callers)) if *known >= version => {
                 callers.retain(|it| it.name != caller.name);
                 callers.push(caller);
                 self.is_outdated = true;
@@ -352,7 +352,7 @@ mod tests {
     }
 
     #[test]
-    fn each_unknown_caller_is_accepted_until_one_of_them_sends_a_list() {
+    fn each_unknown_caller_is_accepted_until_a_newer_list_comes() {
         let mut roster = KnownNodes::default();
         let old = state(2, &["alpha"]);
         roster.take(&old, false, |_| true);
@@ -367,5 +367,9 @@ mod tests {
         let (version, members) = list.read().expect("valid");
         roster.learn(version, members);
         assert_eq!(names(&roster), ["alpha", "delta"]);
+        // All members of that list may be replaced before one of them sends its state.
+        let (name, address) = ("zeta".to_owned(), "10.0.0.3:26770".to_owned());
+        roster.admit(old.version, PeerAddress { name, address, votes: true });
+        assert_eq!(names(&roster), ["alpha", "delta", "zeta"]);
     }
 }
