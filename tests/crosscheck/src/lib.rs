@@ -55,6 +55,18 @@ mod tests {
     }
 
     #[test]
+    fn each_unit_of_bossd_sets_up_the_c_library_as_the_manual_says() {
+        let manual = text("man/bossd.8");
+        let value = manual.lines().find(|line| line.starts_with(".Li glibc.malloc."));
+        let value = value.and_then(|line| line.split(' ').nth(1)).expect("the manual has it");
+        let wanted = format!("Environment=GLIBC_TUNABLES={value}");
+        for unit in ["bossd.service", "bossd-witness@.service"] {
+            let has_it = text(&format!("packaging/systemd/{unit}")).lines().any(|it| it == wanted);
+            assert!(has_it, "{unit} lacks {wanted}");
+        }
+    }
+
+    #[test]
     fn no_manual_page_waits_for_a_figure() {
         for page in fs::read_dir(path("man")).expect("pages") {
             let page = page.expect("a page").path();
