@@ -77,6 +77,9 @@ pub fn run(
         }
         settle(&mut all);
         remember(part, &all, &bare, "changes done");
+        // A follower needs some seconds to give back the code that a failover has used.
+        pass(settings.window);
+        remember(part, &all, &bare, "idle again");
         keep(MEMORY, part)?;
     }
     if let Some(part) = disk.as_mut() {

@@ -117,13 +117,13 @@ pub(super) fn of_memory(part: &Part) -> String {
     let mut text = format!(
         "## Memory\n\nMegabytes of all processes of the daemon on one host. Shared pages count in proportion \
          (PSS), and each host runs its own copy of the binary. Median of the three hosts (minimum to \
-         maximum): at the start, after {minutes} minutes, and after the given number of failovers. At the \
-         start and at the end, each bossd has just been asked for its status. Every second failover of \
-         boss is caused by a network failure. For etcd, only the server counts. System \
-         libraries are shared by all hosts of the machine, which favours keepalived: it uses the most of \
-         them.\n\n"
+         maximum): at the start, after {minutes} minutes, right after the given number of failovers, and a \
+         minute later. At the start and right after the failovers, each bossd has just been asked for its \
+         status. Every second failover of boss is caused by a network failure. For etcd, only the server \
+         counts. System libraries are shared by all hosts of the machine, which favours keepalived: it uses \
+         the most of them.\n\n"
     );
-    let columns = ["start", "idle", "changes", "changes done"];
+    let columns = ["start", "idle", "changes", "changes done", "idle again"];
     table(&mut text, part, &columns, |part, name, what| match what {
         "changes" => spread(part, name, what, count),
         _ => spread(part, name, what, two_places),
