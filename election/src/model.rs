@@ -73,7 +73,7 @@ impl Node {
             released: _,
             peers: _,
             stopped: _,
-            is_record_broken: _,
+            broken_record: _,
             complaints: _,
             hold_off_ends,
             campaign,

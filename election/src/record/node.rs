@@ -50,7 +50,7 @@ impl Node {
 
     /// Returns whether the record could answer this node.
     pub(crate) fn can_use_record(&self, store: &NodeId) -> bool {
-        self.has_bound_record(store) && !self.is_record_broken
+        self.has_bound_record(store) && self.broken_record.is_none()
     }
 
     /// N7: returns whether a change to `members` has to wait for an answer of the record, which has
