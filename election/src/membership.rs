@@ -234,7 +234,7 @@ impl Node {
     /// M1: returns why no further answer of a member will come, although its last one may be recent.
     fn why_gone(&self, node: &NodeId) -> Option<&'static str> {
         if self.hard.state.members.store().is_some_and(|(name, _)| name == node) {
-            return (!self.can_use_record(node)).then_some("cannot be used");
+            return self.has_lost_record(node).then_some("has lost its record");
         }
         if self.stopped.contains(node) {
             return Some("has stopped");

@@ -73,7 +73,7 @@ impl Node {
             released: _,
             peers: _,
             stopped: _,
-            broken_record: _,
+            lost_record: _,
             complaints: _,
             hold_off_ends,
             campaign,

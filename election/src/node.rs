@@ -115,8 +115,8 @@ pub struct Node {
     pub(crate) peers: BTreeMap<NodeId, Peer>,
     /// Peers that have stopped in order and have not connected since.
     pub(crate) stopped: BTreeSet<NodeId>,
-    /// N10: the incarnation of the record in a store, if the proxy has found that it has lost a write.
-    pub(crate) broken_record: Option<Incarnation>,
+    /// The bound incarnation of the record in a store, if the proxy has found it gone (N9) or broken (N10).
+    pub(crate) lost_record: Option<Incarnation>,
     /// The last ignored incarnation of each member, and whether it was ignored for its term.
     pub(crate) complaints: BTreeMap<NodeId, (Incarnation, bool)>,
     pub(crate) hold_off_ends: BTreeMap<NodeId, (u64, Moment)>,
@@ -188,7 +188,7 @@ impl Node {
             released: BTreeMap::new(),
             peers: BTreeMap::new(),
             stopped: BTreeSet::new(),
-            broken_record: None,
+            lost_record: None,
             complaints: BTreeMap::new(),
             hold_off_ends: BTreeMap::new(),
             campaign: Campaign {

@@ -194,6 +194,18 @@ impl Proxy {
         true
     }
 
+    /// Returns the bound life of the record, if it is known to answer no more. A store that fails does not
+    /// show that: its late writes may still support a lease (N5).
+    pub(super) fn lost_life(&self, node: &Node) -> Option<Incarnation> {
+        let bound = node.hard.state.members.find(&self.store)?.incarnation?;
+        let is_gone = match &self.found {
+            Found::Unknown => false,
+            Found::Missing | Found::Strange(_) => true,
+            Found::Record(known) => known.record.incarnation != bound,
+        };
+        (is_gone || !self.trusts(bound)).then_some(bound)
+    }
+
     fn unlink(&mut self, now: Moment, node: &mut Node) -> bool {
         let was_linked = self.linked.take().is_some();
         if was_linked {

@@ -48,9 +48,9 @@ impl Node {
         peer.is_some_and(|peer| self.hard.state.knows(store, peer.incarnation))
     }
 
-    /// Returns whether the record could answer this node.
-    pub(crate) fn can_use_record(&self, store: &NodeId) -> bool {
-        self.has_bound_record(store) && self.broken_record.is_none()
+    /// N9, N10: returns whether the bound incarnation of the record is gone or broken.
+    pub(crate) fn has_lost_record(&self, store: &NodeId) -> bool {
+        self.lost_record.is_some_and(|life| self.hard.state.knows(store, life))
     }
 
     /// N7: returns whether a change to `members` has to wait for an answer of the record, which has
@@ -59,7 +59,8 @@ impl Node {
         let Some((store, _)) = members.store().filter(|(_, it)| it.kind.votes()) else {
             return false;
         };
-        self.can_use_record(store)
+        self.has_bound_record(store)
+            && !self.has_lost_record(store)
             && self.is_unheard(store, now)
             && (changed == store || !self.has_answers_of_quorum(members, now))
     }

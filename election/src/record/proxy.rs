@@ -265,7 +265,7 @@ impl Proxy {
         self.judge(now, node);
         self.doubt_confirmation(node);
         let told = self.tell(now, node);
-        node.broken_record = self.broken.map(|(life, _)| life);
+        node.lost_record = self.lost_life(node);
         if self.may_ask(now, true) {
             self.answer_pre_vote(now, node);
         }
