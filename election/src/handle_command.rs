@@ -62,7 +62,7 @@ impl Node {
             }
             Command::Member(ref change) => {
                 self.require_leader()?;
-                self.list_after(now, &self.hard.state.members, change)?;
+                self.examine_change(now, change)?;
                 return self.enqueue(id, command);
             }
             Command::Pause { .. } | Command::Resume | Command::SetMemberChanges(_) => {
@@ -204,6 +204,9 @@ impl Node {
                 | Command::SetHealth(_) => {}
             }
             self.answer_when_committed(id);
+        }
+        if let Mode::Leader(leader) = &mut self.standing {
+            leader.ordered_at.take_if(|_| leader.commands.is_empty());
         }
     }
 

@@ -59,6 +59,8 @@ pub(crate) struct Leader {
     pub higher_term: Option<Term>,
     /// Commands that wait for the next version.
     pub commands: VecDeque<(u64, Command)>,
+    /// M1: when the last change of members came that had to wait. `None` if none waits.
+    pub ordered_at: Option<Moment>,
     /// Commands to answer when the present version is committed.
     pub answers: Vec<u64>,
     /// G6: when each member that got a permit has given up its role, if it hears nothing more.
@@ -125,6 +127,7 @@ impl Node {
             refresh: None,
             higher_term: None,
             commands: VecDeque::new(),
+            ordered_at: None,
             answers: Vec::new(),
             rights: BTreeMap::new(),
             roles_since: None,

@@ -81,12 +81,14 @@ pub(crate) fn has_same_incarnation(one: &Members, other: &Members, name: &NodeId
 
 impl Node {
     /// M1 to M4: returns `members` with the change, or `None` if the change has to wait for a later
-    /// version. `members` already has the other changes of the next version.
+    /// version. `members` already has the other changes of the next version. A change of votes waits
+    /// for answers that are newer than `ordered_at`.
     pub(crate) fn list_after(
         &self,
         now: Moment,
         members: &Members,
         change: &MemberChange,
+        ordered_at: Option<Moment>,
     ) -> Result<Option<Members>, CommandError> {
         let node = change.node();
         let member = change.applied(members)?;
@@ -129,7 +131,8 @@ impl Node {
             return Err(CommandError::MembersStay(why.to_owned()));
         }
         let moves = changed.find(node).is_some_and(|member| present != Some(&member.address));
-        if had_vote && moves && present.is_some_and(Address::is_store) {
+        let moves_record = had_vote && moves && present.is_some_and(Address::is_store);
+        if moves_record {
             // N9: the record at the new address has no vote at first.
             let others = changed.voting().filter(|it| *it != node && self.can_commit(it, now));
             if others.count() < changed.quorum() {
@@ -140,8 +143,15 @@ impl Node {
                 return Err(CommandError::MembersStay(why));
             }
         }
+        // The record at the old address does not matter to the new one.
+        let is_doubtful = |it: &NodeId| {
+            !(moves_record && it == node)
+                && ordered_at.is_some_and(|at| self.counts_by_old_answer(it, at, now))
+        };
+        let waits =
+            (had_vote != votes || loses_voter || moves_record) && changed.voting().any(is_doubtful);
         if had_vote == votes {
-            return Ok(Some(changed));
+            return Ok((!waits).then_some(changed));
         }
         if self.awaits_store(node, &changed, now) {
             return Ok(None);
@@ -152,6 +162,8 @@ impl Node {
         }
         if !self.has_answers_of_quorum(&changed, now) {
             let gone = changed.voting().find_map(|it| Some((it, self.why_gone(it)?)));
+            let silent = changed.voting().find(|it| !self.is_answering(it, now));
+            let gone = gone.or(silent.map(|it| (it, "does not answer")));
             let gone = gone.map(|(name, why)| format!(" ({name} {why})")).unwrap_or_default();
             let why = format!(
                 "too few of the voters that it would have answer{gone}, so the cluster would stop. \
@@ -159,8 +171,44 @@ impl Node {
             );
             return Err(CommandError::MembersStay(why));
         }
-        let ready = self.is_one_step(&changed) && (!votes || self.is_caught_up(node));
+        let ready = !waits && self.is_one_step(&changed) && (!votes || self.is_caught_up(node));
         Ok(ready.then_some(changed))
+    }
+
+    /// M1: returns whether `node` counts as answering only by what is older than `since`. It may have
+    /// crashed meanwhile. That ends with its next answer, or after L without one.
+    fn counts_by_old_answer(&self, node: &NodeId, since: Moment, now: Moment) -> bool {
+        let Mode::Leader(leader) = &self.standing else { return false };
+        let asked_at = if self.is_store(node) {
+            // N5: the proxy answers heartbeats without a request.
+            if self.sabotage.is(Mutant::M1TrustsOldRead) { Some(now) } else { self.record.asked_at }
+        } else {
+            let supports_until = leader.progress.get(node).and_then(|it| it.supports_until);
+            supports_until.map(|until| until.minus(self.hard.state.timing.lease))
+        };
+        let is_old = asked_at.is_none_or(|at| at.boot < since.boot);
+        *node != self.me
+            && self.is_answering(node, now)
+            && is_old
+            && !self.sabotage.is(Mutant::M1TrustsOldAnswers)
+    }
+
+    /// M1: refuses an operator's change that is not possible now. If it has to wait, the members are
+    /// asked at once.
+    pub(crate) fn examine_change(
+        &mut self,
+        now: Moment,
+        change: &MemberChange,
+    ) -> Result<(), CommandError> {
+        let waits = self.list_after(now, &self.hard.state.members, change, Some(now))?.is_none();
+        if waits && let Mode::Leader(leader) = &mut self.standing {
+            (leader.ordered_at, leader.next_heartbeat) = (Some(now), now);
+        }
+        Ok(())
+    }
+
+    fn is_store(&self, node: &NodeId) -> bool {
+        self.hard.state.members.store().is_some_and(|(name, _)| name == node)
     }
 
     /// M1: returns whether the next version can have these members. The caller has checked that the
@@ -205,8 +253,7 @@ impl Node {
         if supports_until.is_none_or(|until| until.over_when_either(now))
             || self.why_gone(node).is_some()
         {
-            let is_store = self.hard.state.members.store().is_some_and(|(name, _)| name == node);
-            return Some(if is_store {
+            return Some(if self.is_store(node) {
                 "its store does not answer the leader; try `bossctl store check`"
             } else {
                 "it does not answer the leader; start bossd there"
@@ -233,7 +280,7 @@ impl Node {
 
     /// M1: returns why no further answer of a member will come, although its last one may be recent.
     fn why_gone(&self, node: &NodeId) -> Option<&'static str> {
-        if self.hard.state.members.store().is_some_and(|(name, _)| name == node) {
+        if self.is_store(node) {
             return self.has_lost_record(node).then_some("has lost its record");
         }
         if self.stopped.contains(node) {
@@ -277,7 +324,8 @@ impl Node {
         id: u64,
         change: MemberChange,
     ) {
-        match self.list_after(now, &next.so_far().members, &change) {
+        let ordered_at = self.require_leader().ok().and_then(|leader| leader.ordered_at);
+        match self.list_after(now, &next.so_far().members, &change, ordered_at) {
             Ok(Some(members)) => {
                 let next = next.change();
                 next.members = members;

@@ -14,6 +14,7 @@ use crate::lease::{Lease, Promise};
 use crate::moment::{Moment, Passed, Span};
 use crate::node::{Mode, Node};
 use crate::own_role::{ActiveRole, OwnRole, Replies, RoleRight};
+use crate::record::RecordNews;
 use crate::refresh::Refresh;
 use crate::sharing::ToldRole;
 
@@ -73,7 +74,7 @@ impl Node {
             released: _,
             peers: _,
             stopped: _,
-            lost_record: _,
+            record: RecordNews { lost: _, asked_at },
             complaints: _,
             hold_off_ends,
             campaign,
@@ -107,6 +108,7 @@ impl Node {
             trial.shift(passed);
         }
         maybe_earlier(retry_write_at, passed);
+        maybe_earlier(asked_at, passed);
         role.shift(passed);
     }
 
@@ -209,6 +211,7 @@ impl Leader {
             refresh,
             higher_term: _,
             commands: _,
+            ordered_at,
             answers: _,
             rights,
             roles_since,
@@ -240,6 +243,7 @@ impl Leader {
             earlier(end, passed);
         }
         maybe_earlier(roles_since, passed);
+        maybe_earlier(ordered_at, passed);
     }
 }
 

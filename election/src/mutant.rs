@@ -222,6 +222,10 @@ mutants! {
     M1ChangesUncommitted,
     /// M1: the voters change although the lease still rests on an earlier list.
     M1KeepsOldLease,
+    /// M1: a change counts on answers that are older than the order.
+    M1TrustsOldAnswers,
+    /// M1: a change counts on a record that was last seen before the order.
+    M1TrustsOldRead,
     /// M2: the lease rests on a list of voters that is not on disk.
     M2CountsUnwritten,
     /// M2: a node without a vote in its own state gives none to a candidate with a newer one.

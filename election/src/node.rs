@@ -22,6 +22,7 @@ use crate::mutant::Mutant;
 use crate::mutant::Sabotage;
 use crate::own_role::OwnRole;
 use crate::ready::Outbox;
+use crate::record::RecordNews;
 use crate::released::Released;
 
 /// What a node knows when it starts: the input of [`Node::start`].
@@ -115,8 +116,7 @@ pub struct Node {
     pub(crate) peers: BTreeMap<NodeId, Peer>,
     /// Peers that have stopped in order and have not connected since.
     pub(crate) stopped: BTreeSet<NodeId>,
-    /// The bound incarnation of the record in a store, if the proxy has found it gone (N9) or broken (N10).
-    pub(crate) lost_record: Option<Incarnation>,
+    pub(crate) record: RecordNews,
     /// The last ignored incarnation of each member, and whether it was ignored for its term.
     pub(crate) complaints: BTreeMap<NodeId, (Incarnation, bool)>,
     pub(crate) hold_off_ends: BTreeMap<NodeId, (u64, Moment)>,
@@ -188,7 +188,7 @@ impl Node {
             released: BTreeMap::new(),
             peers: BTreeMap::new(),
             stopped: BTreeSet::new(),
-            lost_record: None,
+            record: RecordNews::default(),
             complaints: BTreeMap::new(),
             hold_off_ends: BTreeMap::new(),
             campaign: Campaign {

@@ -19,7 +19,7 @@ use crate::cluster_state::ClusterState;
 use crate::id::{ClusterId, Incarnation, NodeId, Term};
 use crate::moment::Span;
 
-pub(crate) use node::has_too_many_servers;
+pub(crate) use node::{RecordNews, has_too_many_servers};
 pub use proxy::Proxy;
 
 /// What the store keeps. The shell adds a format and a signature.

@@ -111,7 +111,10 @@ impl Proxy {
         let is_of_earlier_term = others
             && self.voter(node).is_some_and(|known| known.record.term < leader.term)
             && !self.was_read_within(leader.elected_at.elapsed(now).plus(LATE), now);
-        if is_unread || is_old || is_of_earlier_term {
+        // M1: without a promise, the write of one shows the record.
+        let is_before_order = is_covered
+            && leader.ordered_at.is_some_and(|at| self.asked_at.is_none_or(|it| it.boot < at.boot));
+        if is_unread || is_old || is_of_earlier_term || is_before_order {
             return self.read(now, node);
         }
         // From here on, the record is the one that was read.

@@ -2,13 +2,22 @@
 
 use crate::command::Command;
 use crate::hearing::is_same_cluster;
-use crate::id::NodeId;
+use crate::id::{Incarnation, NodeId};
 use crate::members::Members;
 use crate::moment::Moment;
 use crate::mutant::Mutant;
 use crate::node::{Mode, Node};
 
 use super::Record;
+
+/// M1: what the proxy tells its node about the record, because the replies to heartbeats do not show it.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+pub(crate) struct RecordNews {
+    /// N9, N10: the bound life of the record, if it is gone or broken.
+    pub lost: Option<Incarnation>,
+    /// When the last request left whose answer has shown what the store holds.
+    pub asked_at: Option<Moment>,
+}
 
 impl Node {
     /// N6: adopts the newer cluster state in the record, and its term. Otherwise the node that missed
@@ -50,7 +59,7 @@ impl Node {
 
     /// N9, N10: returns whether the bound incarnation of the record is gone or broken.
     pub(crate) fn has_lost_record(&self, store: &NodeId) -> bool {
-        self.lost_record.is_some_and(|life| self.hard.state.knows(store, life))
+        self.record.lost.is_some_and(|life| self.hard.state.knows(store, life))
     }
 
     /// N7: returns whether a change to `members` has to wait for an answer of the record, which has

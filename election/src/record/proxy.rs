@@ -12,7 +12,7 @@ use crate::node::{Mode, Node};
 use crate::ready::Effect;
 
 use super::votes::{AskedPreVote, AskedVote, OTHERS_FIRST};
-use super::{Record, RecordPromise, StoreOrder, StoreRequest, StoreView, Tag};
+use super::{Record, RecordNews, RecordPromise, StoreOrder, StoreRequest, StoreView, Tag};
 
 /// The proxy advances at least this often.
 const LONGEST_REST: Span = Span::from_secs(1);
@@ -48,6 +48,8 @@ pub struct Proxy {
     pub(super) is_said_changed: bool,
     /// `None` if the last read does not count any more.
     pub(super) read_at: Option<Moment>,
+    /// M1: when the request left whose answer has shown `found`.
+    pub(super) asked_at: Option<Moment>,
     /// N7: the life of the record that was bound when a follower last looked.
     pub(super) bound: Option<Incarnation>,
     pub(super) outstanding: Option<Outstanding>,
@@ -177,6 +179,7 @@ impl Proxy {
             is_stale: true,
             is_said_changed: false,
             read_at: None,
+            asked_at: None,
             bound: None,
             outstanding: None,
             request: None,
@@ -264,8 +267,8 @@ impl Proxy {
         self.notice_return(node);
         self.judge(now, node);
         self.doubt_confirmation(node);
+        node.record = RecordNews { lost: self.lost_life(node), asked_at: self.asked_at };
         let told = self.tell(now, node);
-        node.lost_record = self.lost_life(node);
         if self.may_ask(now, true) {
             self.answer_pre_vote(now, node);
         }

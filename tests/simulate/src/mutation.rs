@@ -30,11 +30,13 @@ const FOR_EVERY_RULE: u64 = 600;
 /// `no_ping_pong`, `demote_again`, `role_*` and `store_*` notice them. A boss that hands over before its
 /// first result breaks no property; `boss_without_result` notices that. Nor does one that demotes
 /// for a full disk (K2); `full_disk_spared` notices that mutant.
-const OUTSIDE: [Broken; 27] = [
+const OUTSIDE: [Broken; 29] = [
     Broken::Core(Mutant::V7BelievesForEver),
     Broken::Core(Mutant::R1IgnoresUnpromised),
     Broken::Core(Mutant::M1ChangesUncommitted),
     Broken::Core(Mutant::M1KeepsOldLease),
+    Broken::Core(Mutant::M1TrustsOldAnswers),
+    Broken::Core(Mutant::M1TrustsOldRead),
     Broken::Core(Mutant::M2CountsUnwritten),
     Broken::Core(Mutant::M2AsksOwnList),
     Broken::Core(Mutant::M3TakesAnybody),
