@@ -288,6 +288,8 @@ mutants! {
     N3IgnoresVersion,
     /// N4: a leader writes its promise over a record of a later term.
     N4AcceptsLowerTerm,
+    /// N4: after a change to a shorter lease, a short promise replaces the long one in the record.
+    N4ShortensPromise,
     /// N5: a promise counts from the answer of the store, not from the request.
     N5CountsFromAnswer,
     /// N5: an answer of the record supports a lease that is as long as its promise.
@@ -300,6 +302,8 @@ mutants! {
     N8ReleasesEarly,
     /// N8: the promise of an earlier write counts after the release has left.
     N8CountsOldWrites,
+    /// N8: a new proxy releases the record although the lease rests on the answers of the one before.
+    N8ForgetsEarlierProxy,
     /// N10: a promise that was lost, and a record that was brought back, go unnoticed.
     N10TrustsTheStore,
     /// N11: a leader that cannot be boss goes on renewing its promise in the record.

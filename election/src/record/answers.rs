@@ -245,8 +245,7 @@ impl Proxy {
             Found::Record(_) | Found::Unknown | Found::Missing | Found::Strange(_) => None,
         };
         let promise = record.and_then(|record| record.promise.as_ref());
-        let is_mine =
-            promise.is_some_and(|it| it.to == self.me && it.incarnation == self.incarnation);
+        let is_mine = promise.is_some_and(|it| self.is_to_me(it));
         if !is_mine && leads(cover.term) && !node.sabotage.is(Mutant::N10TrustsTheStore) {
             let term = record.map(|record| record.term).unwrap_or_default();
             self.breaks(cover.life, cover.term, term);

@@ -163,7 +163,7 @@ impl Proxy {
             !cover.sent.plus(third).over_when_either(now)
         });
         if !renewed || next.state.version != before {
-            let next = Record { promise: Some(self.promise(node)), ..next };
+            let next = Record { promise: Some(self.promise(now, node)), ..next };
             self.write(now, node, Purpose::Promise(term), next);
         }
     }

@@ -170,6 +170,8 @@ impl Proxy {
     /// be answered.
     pub fn new(node: &Node, store: &NodeId, seed: u64) -> Self {
         let mut random = Jitter::new(draw(&mut Jitter::new(seed)) ^ node.outbox.generation());
+        // N8: it may rest on the answers of an earlier proxy.
+        let lease = node.own_lease.filter(|_| !node.sabotage.is(Mutant::N8ForgetsEarlierProxy));
         Self {
             store: store.clone(),
             me: node.me.clone(),
@@ -191,7 +193,7 @@ impl Proxy {
             look_at: None,
             others_since: None,
             is_quiet: false,
-            rests_until: Moment::default(),
+            rests_until: lease.map_or(Moment::default(), |lease| lease.until),
             outdated_at: None,
             begun: None,
             broken: None,
@@ -330,9 +332,20 @@ impl Proxy {
         self.broken.is_none_or(|(broken, _)| broken != life)
     }
 
-    pub(super) fn promise(&self, node: &Node) -> RecordPromise {
-        let span = node.hard.state.timing.record_promise();
+    /// N4: returns the promise for the next write. It lasts for Q, and at least as long as the one that it
+    /// replaces: the lease may have been longer when that was written.
+    pub(super) fn promise(&self, now: Moment, node: &Node) -> RecordPromise {
+        let left = self.voter(node).and_then(|known| {
+            let before = known.record.promise.as_ref().filter(|it| self.is_to_me(it))?;
+            Some(known.since.plus(before.span).left_until_both(now))
+        });
+        let left = left.filter(|_| !node.sabotage.is(Mutant::N4ShortensPromise));
+        let span = node.hard.state.timing.record_promise().max(left.unwrap_or(Span::ZERO));
         RecordPromise { to: self.me.clone(), incarnation: self.incarnation, span }
+    }
+
+    pub(super) fn is_to_me(&self, promise: &RecordPromise) -> bool {
+        promise.to == self.me && promise.incarnation == self.incarnation
     }
 
     /// Answers as the record, with the term that it has.

@@ -91,7 +91,7 @@ impl Proxy {
         }
         next.term = term;
         next.voted_for = Some(self.me.clone());
-        next.promise = Some(self.promise(node));
+        next.promise = Some(self.promise(now, node));
         self.write(now, node, Purpose::Vote(term), next);
     }
 
@@ -100,8 +100,7 @@ impl Proxy {
         let Found::Record(known) = &self.found else { return None };
         let record = &known.record;
         let others = record.promise.as_ref().filter(|promise| {
-            (&promise.to, promise.incarnation) != (&self.me, self.incarnation)
-                && !node.sabotage.is(Mutant::N2VotesWithinPromise)
+            !self.is_to_me(promise) && !node.sabotage.is(Mutant::N2VotesWithinPromise)
         });
         if let Some(promise) = others {
             let half = node.sabotage.is(Mutant::N2WaitsHalf);

@@ -3,7 +3,8 @@
 //! the time of a request, `store restore=2` loses the last writes, `store delete` removes the record, and
 //! with `store hashes` equal contents have equal tags. `expect store promise=alpha writes<=3` looks at the
 //! promise in the record and at the writes since the last `mark`. `run until store written` waits for one.
-//! `store reload HOST` is a reload of that host. `expect store usable=alpha unusable=beta` says which hosts
+//! `store reload HOST` is a reload of that host, and `store anew HOST` replaces its proxy.
+//! `expect store usable=alpha unusable=beta` says which hosts
 //! count on the vote of the record. After `store excused`, epochs and versions may go back.
 //!
 //! Until `store back`, `store mute HOST` loses the answers to that host, `store reads HOST` fails its writes,
@@ -60,7 +61,7 @@ pub(super) fn moved(node: NodeId) -> MemberChange {
 impl Stage {
     pub(super) fn change_store(&mut self, words: &[&str]) -> Result<(), String> {
         let host = match words {
-            ["away" | "back" | "reload" | "mute" | "reads" | "hold", name] => {
+            ["away" | "back" | "reload" | "anew" | "mute" | "reads" | "hold", name] => {
                 Some(self.host(name)?)
             }
             _ => None,
@@ -70,6 +71,10 @@ impl Stage {
             let now = cluster.clock(host);
             let proxy = cluster.hosts[host].elector.as_mut().and_then(|it| it.proxy.as_mut());
             proxy.ok_or("no proxy")?.handle_reload(now);
+            return Ok(());
+        }
+        if let (["anew", _], Some(host)) = (words, host) {
+            cluster.hosts[host].elector.as_mut().ok_or("no elector")?.proxy = None;
             return Ok(());
         }
         let hosts = cluster.hosts.len();

@@ -30,7 +30,7 @@ const FOR_EVERY_RULE: u64 = 600;
 /// `no_ping_pong`, `demote_again`, `role_*` and `store_*` notice them. A boss that hands over before its
 /// first result breaks no property; `boss_without_result` notices that. Nor does one that demotes
 /// for a full disk (K2); `full_disk_spared` notices that mutant.
-const OUTSIDE: [Broken; 29] = [
+const OUTSIDE: [Broken; 31] = [
     Broken::Core(Mutant::V7BelievesForEver),
     Broken::Core(Mutant::R1IgnoresUnpromised),
     Broken::Core(Mutant::M1ChangesUncommitted),
@@ -57,6 +57,8 @@ const OUTSIDE: [Broken; 29] = [
     Broken::Core(Mutant::G5IgnoresMark),
     Broken::Core(Mutant::G6TrustsNextMark),
     Broken::Core(Mutant::N3IgnoresVersion),
+    Broken::Core(Mutant::N4ShortensPromise),
+    Broken::Core(Mutant::N8ForgetsEarlierProxy),
     Broken::Core(Mutant::N10TrustsTheStore),
     Broken::Core(Mutant::X7TrustsAnyEpoch),
     Broken::Core(Mutant::X7TrustsTooEarly),
