@@ -128,7 +128,7 @@ impl World {
             return false;
         }
         self.say(Some(host), || "the state directory is new: another life".to_owned());
-        self.oracle.wiped(&self.cluster.hosts[host]);
+        self.oracle.wiped(self.cluster.now, host, &self.cluster.hosts[host]);
         self.wiped += 1;
         let unborn = self.unborn.clone();
         let here = &mut self.cluster.hosts[host];

@@ -49,7 +49,7 @@ pub(crate) fn draw_settings(random: &mut Random, pair: bool) -> (Settings, world
         Failback::Never
     };
     let hooks_timeout = Span::from_millis(random.between(500, 4_000));
-    let settings = Settings { timing, prefer, failback, roles: Vec::new() };
+    let settings = Settings { timing, prefer, failback, roles: Vec::new(), change_widely: false };
     (settings, world::Settings { hooks_timeout, escalation })
 }
 

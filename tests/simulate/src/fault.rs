@@ -140,6 +140,11 @@ fn checks_fail(seed: u64) -> bool {
     seed % 9 == 2
 }
 
+/// Returns whether an operator makes the times many times longer and shorter in the world of this seed.
+pub(crate) fn times_change_widely(seed: u64) -> bool {
+    seed % 17 == 6
+}
+
 /// A set of kinds.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Faults(u64);
@@ -159,6 +164,9 @@ impl Faults {
         }
         if checks_fail(seed) && random.chance(60) {
             faults = faults.with(Fault::Ill);
+        }
+        if times_change_widely(seed) {
+            faults = faults.with(Fault::Apply);
         }
         if is_pair(seed) {
             let chosen = OF_STORE.iter().filter(|_| random.chance(50));

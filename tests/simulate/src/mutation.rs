@@ -26,11 +26,12 @@ const FOR_EVERY_RULE: u64 = 600;
 /// few to notice each of their mutants in time, and so do checks that fail in turn (H6). No operator
 /// errs about a demote by hand (X7). Most mutants of the roles (G3 to G6) need a rare order of events, or
 /// cost only time. N10 decides something only if a store breaks its word, and N3's comparison of versions only
-/// if a write lands between a pre-vote and its vote. The scripts `confirm_alive`, `member_*`,
+/// if a write lands between a pre-vote and its vote. No proxy is replaced while its node leads (N8).
+/// The scripts `confirm_alive`, `member_*`,
 /// `no_ping_pong`, `demote_again`, `role_*` and `store_*` notice them. A boss that hands over before its
 /// first result breaks no property; `boss_without_result` notices that. Nor does one that demotes
 /// for a full disk (K2); `full_disk_spared` notices that mutant.
-const OUTSIDE: [Broken; 31] = [
+const OUTSIDE: [Broken; 30] = [
     Broken::Core(Mutant::V7BelievesForEver),
     Broken::Core(Mutant::R1IgnoresUnpromised),
     Broken::Core(Mutant::M1ChangesUncommitted),
@@ -57,7 +58,6 @@ const OUTSIDE: [Broken; 31] = [
     Broken::Core(Mutant::G5IgnoresMark),
     Broken::Core(Mutant::G6TrustsNextMark),
     Broken::Core(Mutant::N3IgnoresVersion),
-    Broken::Core(Mutant::N4ShortensPromise),
     Broken::Core(Mutant::N8ForgetsEarlierProxy),
     Broken::Core(Mutant::N10TrustsTheStore),
     Broken::Core(Mutant::X7TrustsAnyEpoch),

@@ -9,7 +9,7 @@ use world::prelude::*;
 use world::{HostId, Instant, MILLI, SECOND};
 
 use crate::draw::{draw_hosts, draw_settings};
-use crate::fault::{Fault, Faults};
+use crate::fault::{Fault, Faults, times_change_widely};
 use crate::host::Own;
 use crate::inject::Injector;
 use crate::mutants::{Broken, ShellMutant};
@@ -77,6 +77,8 @@ pub(crate) struct Settings {
     pub(crate) prefer: Vec<Criterion>,
     pub(crate) failback: Failback,
     pub(crate) roles: Vec<RoleRule>,
+    /// The lease can become ten times longer, which also changes the promise in a record (N4).
+    pub(crate) change_widely: bool,
 }
 
 impl Settings {
@@ -86,13 +88,12 @@ impl Settings {
         let Timing { lease, fence, .. } = self.timing;
         let half = lease.part(2).max(SHORTEST_HEARTBEAT.times(8));
         let least = Timing { lease: half, heartbeat: half.part(8), ..self.timing };
-        let longer = lease.times(3).part(2);
-        let most = Timing {
-            lease: longer,
-            heartbeat: longer.part(4),
-            fence: fence.times(3).part(2),
-            ..self.timing
+        let (lease, fence) = if self.change_widely {
+            (lease.times(10), fence.times(4))
+        } else {
+            (lease.times(3).part(2), fence.times(3).part(2))
         };
+        let most = Timing { lease, heartbeat: lease.part(4), fence, ..self.timing };
         (least, most)
     }
 }
@@ -136,6 +137,7 @@ impl World {
         let pair = is_pair(seed);
         let (mut settings, hooks) = draw_settings(&mut random, pair);
         settings.roles = roles_of(seed);
+        settings.change_widely = times_change_widely(seed);
         let (hosts, state) = draw_hosts(&mut random, &settings, pair);
         let count = hosts.len();
         let never = (settings.timing, settings.timing);

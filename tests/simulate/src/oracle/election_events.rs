@@ -112,6 +112,12 @@ impl Oracle {
             if voter == leader {
                 return u64::MAX;
             }
+            let bound = members.find(&host.name).and_then(|member| member.incarnation);
+            if let Some((_, at)) = self.wiped[voter].filter(|(life, _)| bound == Some(*life)) {
+                // That incarnation votes no more. After a change to a shorter lease, the lease still grows by
+                // its last answer. A slow clock makes that last longer, but not twice as long.
+                return (at + self.lease.times(2).as_nanos()).saturating_sub(now);
+            }
             let to = self.promises.to(voter, leader);
             to.map_or(0, |until| host.clock.latest(now, until))
         });
@@ -187,7 +193,8 @@ impl Oracle {
     }
 
     /// The host has a new disk or a new state directory.
-    pub(crate) fn wiped(&mut self, host: &Host) {
+    pub(crate) fn wiped(&mut self, now: Instant, id: HostId, host: &Host) {
+        self.wiped[id] = Some((host.incarnation, now));
         if host.disk.state.members.has_vote(&host.name) {
             self.committed.wiped += 1;
         }

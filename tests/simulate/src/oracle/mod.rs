@@ -42,7 +42,7 @@ mod refresh;
 mod released;
 mod sharing;
 
-use election::{ClusterState, Epoch, RoleRule, Span, Timing, Version};
+use election::{ClusterState, Epoch, Incarnation, RoleRule, Span, Timing, Version};
 use world::{HostId, Instant};
 
 use crate::rules::Exercised;
@@ -71,6 +71,8 @@ pub(crate) struct Oracle {
     record: record::Recorded,
     /// What each leader reported last that it waits for, until it promotes.
     waiting: Vec<Option<u8>>,
+    /// The last incarnation of each host that was wiped, and when.
+    wiped: Vec<Option<(Incarnation, Instant)>>,
     /// Whether the node had a lease before its current event.
     had_lease: bool,
     lease: Span,
@@ -116,6 +118,7 @@ impl Oracle {
             sharing: sharing::Sharing::new(unborn),
             record: record::Recorded::default(),
             waiting: vec![None; hosts],
+            wiped: vec![None; hosts],
             had_lease: false,
             lease: most.lease,
             slot: unborn.timing.slot,
