@@ -1,6 +1,7 @@
 //! The thread that talks to the store. The election never waits for it: orders and news go through
 //! channels. It encodes and signs the record.
 
+use std::cell::Cell;
 use std::io;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -161,13 +162,17 @@ struct OpenRecord {
     access: StoreAccess,
     /// Why it cannot be reached, if that is certain.
     object: Result<StoreObject, String>,
+    /// The number of the seat that was opened last, for all records of this thread.
+    last_seat: Rc<Cell<u64>>,
 }
 
 impl OpenRecord {
     fn new(access: StoreAccess, former: Option<&Self>, helpers: &Helpers) -> Self {
+        let last_seat = former.map(|it| Rc::clone(&it.last_seat)).unwrap_or_default();
+        last_seat.set(access.seat);
         let former = former.and_then(|it| it.object.as_ref().ok()).map(Related::Former);
         let object = StoreObject::open(&access, access.beside.as_deref(), former, helpers);
-        Self { access, object }
+        Self { access, object, last_seat }
     }
 
     async fn carry_out(&self, work: StoreWork, helpers: &Helpers) -> StoreResult {
@@ -239,7 +244,7 @@ impl OpenRecord {
         if !matches!(verdict, Err(NoVerdict::Unreachable(_))) {
             spawn_local(memory::shrink_heap());
         }
-        Ok(keep(verdict?, helpers).await)
+        Ok(self.keep(verdict?, helpers).await)
     }
 
     async fn probe(&self, with_record: bool, helpers: &Helpers) -> StoreResult {
@@ -253,23 +258,27 @@ impl OpenRecord {
             return StoreResult::Probed(result, None);
         }
         let verdict = FitnessResult::new(&self.access.text.place, Err(Unfit::IgnoresCondition));
-        StoreResult::Probed(result, Some(keep(verdict, helpers).await))
+        StoreResult::Probed(result, Some(self.keep(verdict, helpers).await))
     }
-}
 
-/// Keeps a verdict for the next start, and returns it.
-async fn keep(verdict: FitnessResult, helpers: &Helpers) -> FitnessResult {
-    let (directory, kept) = (helpers.directory.clone(), verdict.clone());
-    let written = spawn_blocking(move || {
-        if let Err(error) = fitness::keep(&directory, &kept) {
-            info!("the next start will not know of this check of the store: {FILE}: {error}");
+    /// Keeps a verdict for the next start, and returns it.
+    async fn keep(&self, verdict: FitnessResult, helpers: &Helpers) -> FitnessResult {
+        // The record has moved meanwhile, and the file has room for one store.
+        if self.last_seat.get() != self.access.seat {
+            return verdict;
         }
-    });
-    // A store that has failed loses its vote at once, also if the disk hangs.
-    if verdict.unfit.is_none() {
-        let _ = written.await;
+        let (directory, kept) = (helpers.directory.clone(), verdict.clone());
+        let written = spawn_blocking(move || {
+            if let Err(error) = fitness::keep(&directory, &kept) {
+                info!("the next start will not know of this check of the store: {FILE}: {error}");
+            }
+        });
+        // A store that has failed loses its vote at once, also if the disk hangs.
+        if verdict.unfit.is_none() {
+            let _ = written.await;
+        }
+        verdict
     }
-    verdict
 }
 
 /// Carries out a request of the proxy.

@@ -2,8 +2,10 @@
 
 use std::cell::{Cell, RefCell};
 use std::path::PathBuf;
+use std::time::Duration;
 
 use ::store::Authorities;
+use ::store::check::Figures;
 use election::{ClusterId, Incarnation, Record, Term};
 use tokio::net::TcpListener;
 
@@ -142,4 +144,26 @@ async fn an_answer_tells_how_long_its_request_has_waited_for_a_name_server() {
         }
     };
     LocalSet::new().run_until(requests).await;
+}
+
+#[tokio::test]
+async fn a_late_verdict_on_the_former_store_does_not_replace_that_on_the_present_one() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let (look_ups, programs) = (LookUps::new(|_, _| false), Programs::new(|_, _| false));
+    let helpers = Helpers { look_ups, programs, directory: directory.path().to_owned() };
+    let open = |seat, former| {
+        let place = format!("run:/bin/store-{seat} web");
+        let text = RecordText { place, ..text(&Authority::new(), "alpha", 7) };
+        let (files, check) = (Err(String::new()), ".check-alpha".to_owned());
+        OpenRecord::new(StoreAccess { seat, text, files, beside: None, check }, former, &helpers)
+    };
+    let former = open(1, None);
+    let present = open(2, Some(&former));
+    for record in [&present, &former] {
+        let time = Duration::from_millis(50);
+        let figures =
+            Figures { typical: time, longest: time, first: time, racers: 32, delay: time };
+        record.keep(FitnessResult::new(&record.access.text.place, Ok(figures)), &helpers).await;
+    }
+    assert!(present.recall(&helpers).await.is_some());
 }
