@@ -45,6 +45,8 @@ pub struct Bulletin {
     state: Option<(Version, NewsPart)>,
     leader: Option<NewsPart>,
     presence: Option<NewsPart>,
+    /// What `presence` says, and when that was.
+    report: Option<Arc<(Moment, PresenceReport)>>,
     said: VecDeque<NewsPart>,
     alive: Arc<[u8]>,
     chronicle: Option<Chronicle>,
@@ -57,10 +59,17 @@ impl Bulletin {
         encoded(&Frame::new(kind::SIGHTS, to_bytes(&self.chronicle.as_ref()?.sights(now))))
     }
 
+    /// Returns the report about the members for a new connection. It may be hours old, and its times count
+    /// back from `now` too.
+    fn presence_at(&self, now: Moment) -> Option<Arc<[u8]>> {
+        let (at, report) = self.report.as_deref()?;
+        encoded(&Frame::new(kind::PRESENCE, report.clone().after(at.elapsed(now)).to_body()))
+    }
+
     /// Returns the frames that an observer does not have yet, or a sign of life if there are none.
     /// `told` is the number of the last bulletin that it got on this connection. `has` is the version of
     /// the cluster state that it has from elsewhere.
-    pub fn after(&self, told: Option<u64>, has: Option<(u64, u64)>) -> Vec<Arc<[u8]>> {
+    pub fn after(&self, now: Moment, told: Option<u64>, has: Option<(u64, u64)>) -> Vec<Arc<[u8]>> {
         if told == Some(self.number) {
             return Vec::new();
         }
@@ -69,9 +78,13 @@ impl Bulletin {
         let state = self.state.iter().filter(|(version, _)| !is_known(version));
         // A message counts only while an observer is there.
         let said = self.said.iter().filter(|_| told.is_some());
-        let parts = state.map(|(_, part)| part).chain(&self.leader).chain(&self.presence);
+        let presence = self.presence.iter().filter(|_| told.is_some());
+        let parts = state.map(|(_, part)| part).chain(&self.leader).chain(presence);
         let new = parts.chain(said).filter(|part| part.since > told.unwrap_or(0));
         let mut frames: Vec<_> = new.map(|part| Arc::clone(&part.bytes)).collect();
+        if told.is_none() {
+            frames.extend(self.presence_at(now));
+        }
         if frames.is_empty() {
             frames.push(Arc::clone(&self.alive));
         }
@@ -96,9 +109,9 @@ pub struct Editor {
 impl Default for Editor {
     fn default() -> Self {
         let alive = encoded(&Frame::new(kind::ALIVE, Vec::new())).unwrap_or_default();
-        let (state, leader, presence, chronicle) = (None, None, None, None);
+        let (state, leader, presence, report, chronicle) = (None, None, None, None, None);
         let said = VecDeque::new();
-        let last = Bulletin { number: 0, state, leader, presence, said, alive, chronicle };
+        let last = Bulletin { number: 0, state, leader, presence, report, said, alive, chronicle };
         let never = Moment::default();
         Self {
             last,
@@ -168,6 +181,7 @@ impl Editor {
             }
             if self.presence.as_ref() != Some(&told) {
                 self.last.presence = part(&Frame::new(kind::PRESENCE, report.to_body()));
+                self.last.report = Some(Arc::new((now, report)));
                 (self.presence, self.presence_at) = (Some(told), now);
                 has_changed = true;
             }

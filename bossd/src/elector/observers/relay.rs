@@ -322,7 +322,7 @@ async fn tell(
             removed.this_server
         };
         let bulletin = Arc::clone(&bulletins.borrow_and_update());
-        let mut frames = bulletin.after(told, attach.has);
+        let mut frames = bulletin.after(clock::now(), told, attach.has);
         if told.is_none() {
             frames.extend(bulletin.sights(clock::now()));
         }

@@ -19,9 +19,9 @@ use super::*;
 use crate::clock;
 use crate::config::with_observer;
 use crate::elector::look_ups::tests::here;
-use crate::elector::peers::MAX_FRAME;
 use crate::elector::peers::presence::{Absence, PresenceReport};
 use crate::elector::peers::wire::{FrameSender, decode_election};
+use crate::elector::peers::{Frame, MAX_FRAME};
 use crate::elector::view::explain::tests::{background, snapshot};
 use crate::tls::authority::Authority;
 
@@ -265,6 +265,22 @@ fn the_end_of_a_problem_is_told_at_once_and_the_next_one_waits() {
         editor.edit(now, &picture).is_some()
     });
     assert_eq!(is_told, [true, true, false, false]);
+}
+
+#[test]
+fn an_observer_that_comes_later_learns_for_how_long_a_member_has_been_lost() {
+    let (now, mut picture) = (clock::now(), Arc::into_inner(picture(7)).expect("it is new"));
+    let gamma = picture.status_mut().members.iter_mut().find(|it| it.name == "gamma");
+    let gamma = gamma.expect("a member");
+    (gamma.presence, gamma.last_seen_ms) = (Some(Presence::Lost), Some(500));
+    let bulletin = super::news::Editor::default().edit(now, &picture).expect("the first one");
+    let frames = bulletin.after(now.plus(Span::from_secs(3_600)), None, None);
+    let frames = frames.iter().map(|bytes| Frame::from_datagram(&bytes[4..]).expect("a frame"));
+    let frames: Vec<_> = frames.filter(|frame| frame.kind == wire::kind::PRESENCE).collect();
+    let [frame] = &frames[..] else { panic!("one report") };
+    let absent = PresenceReport::of_body(&frame.body).expect("valid").absent;
+    let gamma = absent.iter().find(|it| it.name == "gamma").expect("it is lost");
+    assert_eq!(gamma.for_ms, Some(3_600_500));
 }
 
 #[test]

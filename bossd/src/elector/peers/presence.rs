@@ -3,7 +3,7 @@
 //! change.
 
 use control::model::Level;
-use election::{Extensions, MOST_MEMBERS, Members};
+use election::{Extensions, MOST_MEMBERS, Members, Span};
 use serde::{Deserialize, Serialize};
 
 use super::health::HealthAlarm;
@@ -86,6 +86,14 @@ impl PresenceReport {
         extensions.extend(is_unsafe.map(|is_unsafe| (IS_UNSAFE, to_bytes(&is_unsafe))));
         extensions.extend(self.youngest.as_ref().map(|it| (YOUNGEST, to_bytes(it))));
         encode(self, &extensions)
+    }
+
+    /// Returns the same report for a receiver that gets it so much later.
+    pub fn after(mut self, elapsed: Span) -> Self {
+        for ms in self.absent.iter_mut().filter_map(|absence| absence.for_ms.as_mut()) {
+            *ms = ms.saturating_add(elapsed.as_millis());
+        }
+        self
     }
 
     /// Decodes the report of a leader.

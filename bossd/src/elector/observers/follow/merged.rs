@@ -35,13 +35,23 @@ struct MemberNews {
     leader: Option<(u64, Envelope)>,
     /// Another member has known more of that leader, and this one has been silent since.
     is_outdated: bool,
-    presence: Option<Vec<u8>>,
+    /// Its last report about the members, and when that came.
+    presence: Option<(Moment, Vec<u8>)>,
 }
 
 impl MemberNews {
     /// Returns the last heartbeat of its leader, unless that is outdated.
     fn heartbeat(&self) -> Option<&(u64, Envelope)> {
         self.leader.as_ref().filter(|_| !self.is_outdated)
+    }
+
+    /// Returns its last report about the members, as if `member` had sent it `now`.
+    fn view(&self, now: Moment, member: &str) -> Option<PeerEvent> {
+        let (at, body) = self.presence.as_ref()?;
+        // The driver complains about one that is not valid.
+        let report = PresenceReport::of_body(body);
+        let body = report.map_or_else(|_| body.clone(), |it| it.after(at.elapsed(now)).to_body());
+        Some(received(member, self.incarnation, members::kind::PRESENCE, body))
     }
 }
 
@@ -146,12 +156,11 @@ impl Merged {
         if self.viewer.as_deref() != Some(member) {
             return vec![lost];
         }
-        let other = self.sources.iter().find(|(_, source)| source.presence.is_some());
-        let Some((name, MemberNews { incarnation, presence: Some(presence), .. })) = other else {
+        let other = self.sources.iter().find_map(|(name, it)| Some((name, it.view(now, name)?)));
+        let Some((name, view)) = other else {
             (self.viewer, self.late) = (None, Some((now.plus(ALONE), lost)));
             return Vec::new();
         };
-        let view = received(name, *incarnation, members::kind::PRESENCE, presence.clone());
         self.viewer = Some(name.clone());
         vec![view, lost]
     }
@@ -163,18 +172,23 @@ impl Merged {
     }
 
     /// Handles news of a member. If they are about the leader, a heartbeat is due.
-    pub fn hear(&mut self, member: &str, frame: Frame) -> Result<Vec<PeerEvent>, SchemaError> {
+    pub fn hear(
+        &mut self,
+        now: Moment,
+        member: &str,
+        frame: Frame,
+    ) -> Result<Vec<PeerEvent>, SchemaError> {
         let had_viewer = frame.kind == kind::PRESENCE && self.has_viewer(member);
-        let mut events = self.take(member, frame)?;
+        let mut events = self.take(now, member, frame)?;
         let loses_viewer = had_viewer && !self.has_viewer(member);
-        events.extend(self.better_view(member, loses_viewer));
+        events.extend(self.better_view(now, member, loses_viewer));
         Ok(events)
     }
 
     /// Returns whether the last report of `member` says that it is not connected to `other`.
     fn lacks(&self, member: &str, other: &str) -> bool {
-        let body = self.sources.get(member).and_then(|source| source.presence.as_deref());
-        let report = body.and_then(|body| PresenceReport::of_body(body).ok());
+        let body = self.sources.get(member).and_then(|source| source.presence.as_ref());
+        let report = body.and_then(|(_, body)| PresenceReport::of_body(body).ok());
         report.is_some_and(|report| report.absent.iter().any(|absence| absence.name == other))
     }
 
@@ -190,7 +204,7 @@ impl Merged {
     /// may be lost, unless the viewer has reported the cut too. If both have, the view of the leader counts.
     /// Only a member that has just spoken is chosen, because one whose host is lost seems to know the leader
     /// for a while.
-    fn better_view(&mut self, member: &str, loses_viewer: bool) -> Option<PeerEvent> {
+    fn better_view(&mut self, now: Moment, member: &str, loses_viewer: bool) -> Option<PeerEvent> {
         let name = self.viewer.as_ref()?;
         let (viewer, source) = (self.sources.get(name)?, self.sources.get(member)?);
         let term = |news: &MemberNews| news.leader.as_ref().map(|(_, leader)| leader.term);
@@ -200,13 +214,17 @@ impl Merged {
         let is_better = term(source) > term(viewer)
             || (leads && has_same_leader && self.lacks(name, member) && self.lacks(member, name))
             || (loses_viewer && has_same_leader && !self.lacks(name, member));
-        let presence = source.presence.clone().filter(|_| is_better)?;
-        let view = received(member, source.incarnation, members::kind::PRESENCE, presence);
+        let view = is_better.then(|| source.view(now, member))??;
         self.viewer = Some(member.to_owned());
         Some(view)
     }
 
-    fn take(&mut self, member: &str, frame: Frame) -> Result<Vec<PeerEvent>, SchemaError> {
+    fn take(
+        &mut self,
+        now: Moment,
+        member: &str,
+        frame: Frame,
+    ) -> Result<Vec<PeerEvent>, SchemaError> {
         self.news += 1;
         let (cluster, news) = (self.cluster, self.news);
         let Some(source) = self.sources.get_mut(member) else { return Ok(Vec::new()) };
@@ -225,7 +243,7 @@ impl Merged {
                 return Ok(self.adopt(envelope).into_iter().collect());
             }
             kind::PRESENCE => {
-                source.presence = Some(frame.body.clone());
+                source.presence = Some((now, frame.body.clone()));
                 if self.viewer.get_or_insert_with(|| member.to_owned()) == member {
                     let kind = members::kind::PRESENCE;
                     let view = received(member, source.incarnation, kind, frame.body);
@@ -282,8 +300,10 @@ impl Merged {
     /// Returns the role that this node has from now on. It keeps its epoch while the role is the same.
     fn role_in(&mut self, state: &ClusterState) -> Option<GivenRole> {
         if state.paused.is_some() {
-            // Meanwhile no role moves.
-            return self.role.clone();
+            // Meanwhile no role moves, but one that is removed ends.
+            let exists =
+                |it: &GivenRole| state.policy.roles.iter().any(|rule| rule.name == it.role);
+            return self.role.clone().filter(exists);
         }
         let rest = state.policy.roles.iter().find(|rule| rule.share == Share::Rest)?;
         if let Some(role) = self.role.as_ref().filter(|role| role.role == rest.name) {

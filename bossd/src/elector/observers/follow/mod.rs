@@ -206,7 +206,7 @@ impl Follower {
                 if [kind::LEADER, kind::NO_LEADER].contains(&frame.kind) {
                     self.places.heard(clock::now(), member, frame.kind == kind::LEADER);
                 }
-                match self.merged.hear(member, frame) {
+                match self.merged.hear(clock::now(), member, frame) {
                     Ok(mut events) => {
                         self.said.extend(events.extract_if(.., |event| is_said(event)));
                         self.tell(events).await;

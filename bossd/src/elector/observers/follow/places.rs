@@ -172,7 +172,10 @@ impl Places {
     pub fn ended(&mut self, now: Moment, voter: &str, ending: Ending, random: u64) {
         let Some(has_worked) = self.links.remove(voter) else { return };
         self.leaderless.remove(voter);
-        let failures = self.rests.get(voter).map_or(0, |rest| rest.failures);
+        // The attempts during an outage say nothing about a member that is back.
+        let is_back = |rest: &Rest| rest.ending == Ending::Unreachable && ending != rest.ending;
+        let before = self.rests.get(voter).filter(|rest| !is_back(rest));
+        let failures = before.map_or(0, |rest| rest.failures);
         let (pause, failures) = if ending == Ending::NoLeader {
             // Each of the others gets its turn before.
             (RETURN, 0)

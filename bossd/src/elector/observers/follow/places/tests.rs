@@ -187,6 +187,26 @@ fn the_restarted_server_of_a_pair_is_used_again_within_seconds() {
 }
 
 #[test]
+fn a_failed_handshake_after_an_outage_counts_as_the_first_one() {
+    let mut places = Places::new("web-7", at(0));
+    places.set_voters(["alpha", "beta"], []);
+    let kept = places.due(at(0), 0).expect("the first connection");
+    places.attached(at(0), &kept, 0);
+    let mut ms = 0;
+    let mut next_attempt = |ending| {
+        let mut steps = (ms..).step_by(100);
+        let (begun, voter) = steps.find_map(|it| Some((it, places.due(at(it), 0)?))).expect("one");
+        places.ended(at(begun), &voter, ending, 0);
+        begun - std::mem::replace(&mut ms, begun)
+    };
+    for _ in 0..10 {
+        next_attempt(Ending::Unreachable);
+    }
+    next_attempt(Ending::Other);
+    assert_eq!([Ending::Other; 3].map(&mut next_attempt), [1_000, 2_000, 4_000]);
+}
+
+#[test]
 fn a_member_that_refuses_is_tried_less_and_less_often() {
     let mut places = Places::new("web-7", at(0));
     places.set_voters(["alpha"], []);
