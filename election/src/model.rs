@@ -317,7 +317,7 @@ impl OwnRole {
         for (_, at) in sent {
             earlier(at, passed);
         }
-        if let Some(RoleRight { epoch: _, until }) = right {
+        if let Some(RoleRight { epoch: _, until, fence: _ }) = right {
             earlier(until, passed);
         }
         if let Some(ActiveRole { epoch: _, until }) = active {

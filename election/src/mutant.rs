@@ -272,6 +272,10 @@ mutants! {
     G4CountsFromReceipt,
     /// G4: a leader permits members to act in their roles after it has released.
     G4PermitsAfterRelease,
+    /// G4: the leader's own right lasts as long as a lease that was earned with a longer L.
+    G4RestsOnLongLease,
+    /// G4: a member gives its role up within the D of its own state, not that of the permit.
+    G4EndsWithOwnFence,
     /// G5: a member goes on in its role although its entry is marked.
     G5IgnoresMark,
     /// G6: a member gets a role before the one that had it has given it up.

@@ -46,6 +46,8 @@ pub(crate) struct Replies {
 pub(crate) struct RoleRight {
     pub epoch: Epoch,
     pub until: Moment,
+    /// The role is over within this time after that. The leader that has given the right waits so long.
+    pub fence: Span,
 }
 
 /// The role that the executor carries out, until it reports the end.
@@ -62,11 +64,12 @@ impl OwnRole {
         self.active.is_none() || self.is_orphaned
     }
 
-    /// Extends the right, which never becomes shorter.
-    pub(crate) fn extend(&mut self, epoch: Epoch, until: Moment) {
-        let before = self.right.filter(|right| right.epoch == epoch);
-        let until = before.map_or(until, |before| before.until.latest(until));
-        self.right = Some(RoleRight { epoch, until });
+    /// Extends the right, which never becomes shorter. A longer D counts only with the end that it came with.
+    pub(crate) fn extend(&mut self, given: RoleRight) {
+        let before = self.right.filter(|right| right.epoch == given.epoch).unwrap_or(given);
+        let until = before.until.latest(given.until);
+        let fence = if until == given.until { given.fence } else { given.fence.min(before.fence) };
+        self.right = Some(RoleRight { until, fence, ..given });
     }
 
     fn sent(&self, term: Term, seq: u64) -> Option<Moment> {
@@ -157,7 +160,7 @@ impl Node {
 
     /// G4: extends the right to act, if the permit is for this node's entry.
     pub(crate) fn accept_permit(&mut self, now: Moment, term: Term, permit: RolePermit) {
-        let RolePermit { epoch, answered, lasts } = permit;
+        let RolePermit { epoch, answered, lasts, fence } = permit;
         let late = self.sabotage.is(Mutant::G4CountsFromReceipt);
         let sent = if late { Some(now) } else { self.role.sent(term, answered) };
         let Some(sent) = sent else { return };
@@ -167,7 +170,9 @@ impl Node {
         let is_of_leader = self.durable.state.version.term == term;
         let is_mine = self.own_entry().is_some_and(|entry| entry.epoch == epoch);
         if is_mine && (is_known || is_of_leader) {
-            self.role.extend(epoch, sent.plus(lasts.min(LONGEST_RIGHT)));
+            let until = sent.plus(lasts.min(LONGEST_RIGHT));
+            let fence = fence.unwrap_or(self.durable.state.timing.fence);
+            self.role.extend(RoleRight { epoch, until, fence });
         }
     }
 
@@ -184,20 +189,20 @@ impl Node {
         }
         let right = self.live_right(now);
         match (self.role.active, right) {
-            (None, Some((given, RoleRight { epoch, until }))) => {
+            (None, Some((given, RoleRight { epoch, until, fence }))) => {
                 let role = given.role.clone();
                 self.role.active = Some(ActiveRole { epoch, until: Some(until) });
-                self.act(Act::TakeRole { role, epoch, until });
+                self.act(Act::TakeRole { role, epoch, until, fence });
             }
             (Some(ActiveRole { epoch, until: Some(told) }), right) => {
                 let right = right.map(|(_, right)| right).filter(|right| right.epoch == epoch);
-                let Some(RoleRight { until, .. }) = right else {
+                let Some(RoleRight { until, fence, .. }) = right else {
                     self.role.active = Some(ActiveRole { epoch, until: None });
                     return self.act(Act::DropRole { epoch });
                 };
                 if until != told && self.is_keep_due(told, now) {
                     self.role.active = Some(ActiveRole { epoch, until: Some(until) });
-                    self.act(Act::KeepRole { epoch, until });
+                    self.act(Act::KeepRole { epoch, until, fence });
                 }
             }
             (None, None) | (Some(ActiveRole { until: None, .. }), _) => {}
@@ -215,7 +220,9 @@ impl Node {
         let may = !self.leaving && !self.role.rests && !self.role.is_orphaned;
         let right = self.role.right.filter(|right| may && !right.until.over_when_either(now))?;
         let entry = self.own_entry().filter(|entry| entry.epoch == right.epoch)?;
-        Some((entry, right))
+        let is_own = self.sabotage.is(Mutant::G4EndsWithOwnFence);
+        let fence = if is_own { self.hard.state.timing.fence } else { right.fence };
+        Some((entry, RoleRight { fence, ..right }))
     }
 
     /// Returns this node's entry on its disk, unless it has to give its role up.

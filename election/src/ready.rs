@@ -11,9 +11,9 @@ use crate::executor_messages::Permit;
 use crate::hard_state::{HardState, Write};
 use crate::id::{Epoch, NodeId};
 use crate::message::Envelope;
-use crate::moment::Moment;
 #[cfg(feature = "model")]
 use crate::moment::Passed;
+use crate::moment::{Moment, Span};
 use crate::note::Note;
 use crate::role::RoleName;
 
@@ -59,10 +59,10 @@ pub enum Act {
     Revoke { epoch: Epoch, reason: Reason },
     /// Another node is boss.
     Follow { boss: NodeId, epoch: Epoch },
-    /// This node has the role until this moment. The executor ends it by itself then.
-    TakeRole { role: RoleName, epoch: Epoch, until: Moment },
+    /// This node has the role until this moment. The executor ends it by itself then, within `fence`.
+    TakeRole { role: RoleName, epoch: Epoch, until: Moment, fence: Span },
     /// It keeps the role of this epoch until this later moment.
-    KeepRole { epoch: Epoch, until: Moment },
+    KeepRole { epoch: Epoch, until: Moment, fence: Span },
     /// It gives the role up at once.
     DropRole { epoch: Epoch },
 }
@@ -242,8 +242,8 @@ impl Act {
         match self {
             Self::Promote { permit, cause: _, previous: _ } => permit.shift(passed),
             Self::Extend { epoch: _, until }
-            | Self::TakeRole { role: _, epoch: _, until }
-            | Self::KeepRole { epoch: _, until } => *until = until.before(passed),
+            | Self::TakeRole { role: _, epoch: _, until, fence: _ }
+            | Self::KeepRole { epoch: _, until, fence: _ } => *until = until.before(passed),
             Self::Demote { epoch: _, reason: _ }
             | Self::Revoke { epoch: _, reason: _ }
             | Self::Follow { boss: _, epoch: _ }

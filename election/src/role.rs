@@ -64,6 +64,8 @@ pub struct RolePermit {
     pub answered: u64,
     /// How long the right lasts, from the moment when the receiver sent that reply.
     pub lasts: Span,
+    /// D: how long the leader waits after that. `None` from a leader that does not say so.
+    pub fence: Option<Span>,
 }
 
 /// What a member tells the leader about its role.

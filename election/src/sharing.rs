@@ -13,6 +13,7 @@ use crate::moment::{Moment, Span};
 use crate::mutant::Mutant;
 use crate::node::{Mode, Node};
 use crate::note::Note;
+use crate::own_role::RoleRight;
 use crate::publish::Draft;
 use crate::role::{GivenRole, RoleName, RolePermit, RoleRule, Roles, sizes};
 
@@ -190,10 +191,12 @@ impl Node {
         let (epoch, answered) = (entry.epoch, told.seq);
         let end = told.at.plus(self.role_wait()).latest(self.right_ends(node));
         self.set_right_end(node, end);
-        Some(RolePermit { epoch, answered, lasts: self.hard.state.timing.role_right() })
+        let timing = &self.hard.state.timing;
+        Some(RolePermit { epoch, answered, lasts: timing.role_right(), fence: Some(timing.fence) })
     }
 
-    /// G4: extends this leader's own right to act in its role. It ends L after the lease.
+    /// G4: extends this leader's own right to act in its role. It ends L after the lease, and
+    /// within 2L like any other: the lease may have been earned with a longer L.
     pub(crate) fn extend_own_right(&mut self, now: Moment) {
         let Mode::Leader(leader) = &self.standing else { return };
         let entry = self.hard.state.roles.given.get(&self.me);
@@ -202,7 +205,15 @@ impl Node {
             && let Some(lease) = leader.lease
             && self.may_permit_roles(now)
         {
-            self.role.extend(epoch, lease.until.plus(self.hard.state.timing.lease));
+            let timing = self.hard.state.timing;
+            let is_long = self.sabotage.is(Mutant::G4RestsOnLongLease);
+            let end =
+                if is_long { lease.until } else { lease.until.earliest(now.plus(timing.lease)) };
+            self.role.extend(RoleRight {
+                epoch,
+                until: end.plus(timing.lease),
+                fence: timing.fence,
+            });
             self.set_right_end(&self.me.clone(), now.plus(self.role_wait()));
         }
     }

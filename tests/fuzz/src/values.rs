@@ -125,7 +125,8 @@ impl Near {
     fn permit(&self, seq: u64, number: u8) -> RolePermit {
         let answered = seq.saturating_sub(u64::from(number % 4));
         let lasts = self.state.timing.role_right();
-        RolePermit { epoch: self.state.roles.last, answered, lasts }
+        let fence = (number < 128).then_some(self.state.timing.fence);
+        RolePermit { epoch: self.state.roles.last, answered, lasts, fence }
     }
 
     /// The answer to the node's own pre-vote of that attempt.

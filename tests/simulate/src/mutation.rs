@@ -31,7 +31,7 @@ const FOR_EVERY_RULE: u64 = 600;
 /// `no_ping_pong`, `demote_again`, `role_*` and `store_*` notice them. A boss that hands over before its
 /// first result breaks no property; `boss_without_result` notices that. Nor does one that demotes
 /// for a full disk (K2); `full_disk_spared` notices that mutant.
-const OUTSIDE: [Broken; 30] = [
+const OUTSIDE: [Broken; 32] = [
     Broken::Core(Mutant::V7BelievesForEver),
     Broken::Core(Mutant::R1IgnoresUnpromised),
     Broken::Core(Mutant::M1ChangesUncommitted),
@@ -55,6 +55,8 @@ const OUTSIDE: [Broken; 30] = [
     Broken::Core(Mutant::K2WritesToFullDisk),
     Broken::Core(Mutant::G4CountsFromReceipt),
     Broken::Core(Mutant::G4PermitsAfterRelease),
+    Broken::Core(Mutant::G4RestsOnLongLease),
+    Broken::Core(Mutant::G4EndsWithOwnFence),
     Broken::Core(Mutant::G5IgnoresMark),
     Broken::Core(Mutant::G6TrustsNextMark),
     Broken::Core(Mutant::N3IgnoresVersion),

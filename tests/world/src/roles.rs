@@ -1,7 +1,7 @@
 //! The role that a host's executor carries out. It ends when the elector says so or has ended, and by
 //! itself when its time is over. In bossd, `executor/transition/role.rs` does that.
 
-use election::{Act, Epoch, Moment, RoleName};
+use election::{Act, Epoch, Moment, RoleName, Span};
 
 use crate::prelude::*;
 use crate::{Cluster, Event, HostId, Instant};
@@ -13,6 +13,7 @@ pub struct HeldRole {
     /// Tells it from a later role with the same epoch.
     id: u64,
     until: Moment,
+    fence: Span,
     /// When the timer for its end goes off.
     armed: Instant,
     /// It is being ended.
@@ -29,24 +30,24 @@ pub trait Roles: Environment {
             Act::TakeRole { epoch, until, .. } if until.over_when_either(now) => {
                 self.tell_role_ended(host, *epoch);
             }
-            Act::TakeRole { role, epoch, until } => {
+            Act::TakeRole { role, epoch, until, fence } => {
                 assert!(
                     here.role.is_none(),
                     "G5: {} takes a role before the last has ended",
                     here.name
                 );
-                let (name, epoch, until) = (role.clone(), *epoch, *until);
+                let (name, epoch, until, fence) = (role.clone(), *epoch, *until, *fence);
                 let id = here.next_life();
-                here.role = Some(HeldRole { name, epoch, id, until, armed: 0, ends: false });
+                here.role = Some(HeldRole { name, epoch, id, until, fence, armed: 0, ends: false });
                 self.cluster_mut().arm_role(host);
                 self.role_begins(host, role, epoch);
             }
-            Act::KeepRole { epoch, until } => {
+            Act::KeepRole { epoch, until, fence } => {
                 if let Some(role) = &mut here.role
                     && role.epoch == *epoch
                     && !role.until.over_when_either(now)
                 {
-                    role.until = *until;
+                    (role.until, role.fence) = (*until, *fence);
                 }
             }
             Act::DropRole { .. } => self.end_role(host),
@@ -78,11 +79,10 @@ pub trait Roles: Environment {
 
     /// Begins to end the role. That takes a part of the fence window.
     fn end_role(&mut self, host: HostId) {
-        let takes = self.fence(host).part(8).as_nanos();
         let role = &mut self.cluster_mut().hosts[host].role;
         if let Some(role) = role.as_mut().filter(|role| !role.ends) {
             role.ends = true;
-            let id = role.id;
+            let (id, takes) = (role.id, role.fence.part(8).as_nanos());
             self.cluster_mut().after(takes, Event::RoleEnds { host, id });
         }
     }

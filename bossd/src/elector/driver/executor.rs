@@ -110,8 +110,8 @@ impl Driver {
                 let facts = self.hook_facts(Some(epoch.0), Some(&boss), reason);
                 ToExecutor::Follow { facts }
             }
-            Act::TakeRole { role, epoch, until } => {
-                let (role, fence_ns) = (role.to_string(), self.fence_ns());
+            Act::TakeRole { role, epoch, until, fence } => {
+                let (role, fence_ns) = (role.to_string(), fence.as_nanos());
                 let order = RoleOrder::Take { role, epoch: epoch.0, until: until.into(), fence_ns };
                 if self.executor.send(ToExecutor::Role(order)) {
                     self.role = Some((epoch, until));
@@ -121,8 +121,8 @@ impl Driver {
                 }
                 return;
             }
-            Act::KeepRole { epoch, until } => {
-                let fence_ns = self.fence_ns();
+            Act::KeepRole { epoch, until, fence } => {
+                let fence_ns = fence.as_nanos();
                 let order = RoleOrder::Keep { epoch: epoch.0, until: until.into(), fence_ns };
                 if self.executor.send_if_idle(ToExecutor::Role(order)) {
                     self.role = Some((epoch, until));
@@ -132,11 +132,6 @@ impl Driver {
             Act::DropRole { epoch } => ToExecutor::Role(RoleOrder::Drop { epoch: epoch.0 }),
         };
         self.send_to_executor(message);
-    }
-
-    /// Returns D as the leader knows it, which gives the role to another member after that.
-    fn fence_ns(&self) -> u64 {
-        self.node.state().timing.fence.as_nanos()
     }
 
     /// Tells other threads whether this node is boss, and whether it has a role. That ends with the

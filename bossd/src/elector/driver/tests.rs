@@ -216,7 +216,8 @@ async fn a_role_lasts_for_others_as_long_as_the_executor_has_it_and_ends_before_
     };
     let heartbeat = |seq: u64| {
         let (epoch, phase, lasts) = (None, Phase::Waiting, Span::from_secs(60));
-        let permit = Some(RolePermit { epoch: Epoch(7), answered: seq - 1, lasts });
+        let fence = Some(Span::from_nanos(777));
+        let permit = Some(RolePermit { epoch: Epoch(7), answered: seq - 1, lasts, fence });
         Message::Heartbeat { seq, version, promise, phase, epoch, permit }
     };
     let state = Arc::new(ClusterState { version, roles, ..(*before).clone() });
@@ -245,7 +246,8 @@ async fn a_role_lasts_for_others_as_long_as_the_executor_has_it_and_ends_before_
             orders.push(order);
         }
     }
-    let taken = |order: &RoleOrder| matches!(order, RoleOrder::Take { epoch: 7, .. });
+    let taken =
+        |order: &RoleOrder| matches!(order, RoleOrder::Take { epoch: 7, fence_ns: 777, .. });
     assert!(orders.len() == 3 && orders[..2].iter().all(taken), "{orders:?}");
     assert_eq!(orders[2], RoleOrder::Drop { epoch: 7 });
 }

@@ -300,7 +300,7 @@ impl Judge {
                 assert!(*epoch <= self.last_epoch, "X4: revokes what was never permitted");
             }
             Act::Follow { .. } => {}
-            Act::TakeRole { role, epoch, until } => {
+            Act::TakeRole { role, epoch, until, fence: _ } => {
                 assert_eq!(self.role, None, "G5: a role before the last has ended");
                 assert!(!until.over_when_either(now), "G4: the right to a role is over");
                 let entry = disk.state.roles.given.get(&self.me);
@@ -309,7 +309,7 @@ impl Judge {
                 assert_eq!((entry.incarnation, entry.ending), (self.life, false), "G4: {entry:?}");
                 self.role = Some((*epoch, *until));
             }
-            Act::KeepRole { epoch, until } => {
+            Act::KeepRole { epoch, until, fence: _ } => {
                 let (known, before) = self.role.expect("G5: keeps no role");
                 assert_eq!(*epoch, known, "G5: keeps another role");
                 assert_eq!(before.latest(*until), *until, "G4: a right became shorter");

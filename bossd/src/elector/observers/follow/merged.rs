@@ -329,6 +329,7 @@ impl Merged {
                 epoch: role.epoch,
                 answered: self.beats.saturating_sub(1),
                 lasts,
+                fence: Some(self.state.timing.fence),
             });
         }
         Some(from_leader(&envelope))

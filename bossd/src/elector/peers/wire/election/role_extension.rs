@@ -9,6 +9,8 @@ use crate::state::extensions::{from_bytes, to_bytes};
 
 /// The extension of a [`Heartbeat`](election::Message::Heartbeat) with the receiver's permit.
 const PERMIT: u16 = 1;
+/// The extension of a heartbeat with the fence window of that permit, in nanoseconds.
+const PERMIT_FENCE: u16 = 2;
 /// The extension of a [`HeartbeatReply`](election::Message::HeartbeatReply) with the epoch of the role in
 /// which the sender acts.
 const ACTIVE: u16 = 2;
@@ -21,12 +23,12 @@ struct RolePermitDoc {
 }
 
 pub(super) fn write_permit(permit: Option<&RolePermit>) -> Extensions {
-    let doc = permit.map(|RolePermit { epoch, answered, lasts }| RolePermitDoc {
-        epoch: epoch.0,
-        answered: *answered,
-        lasts_ns: lasts.as_nanos(),
-    });
-    doc.iter().map(|doc| (PERMIT, to_bytes(doc))).collect()
+    let Some(&RolePermit { epoch, answered, lasts, fence }) = permit else {
+        return Extensions::new();
+    };
+    let doc = RolePermitDoc { epoch: epoch.0, answered, lasts_ns: lasts.as_nanos() };
+    let fence = fence.map(|fence| (PERMIT_FENCE, to_bytes(&fence.as_nanos())));
+    std::iter::once((PERMIT, to_bytes(&doc))).chain(fence).collect()
 }
 
 pub(super) fn read_permit(extensions: &Extensions) -> Result<Option<RolePermit>, SchemaError> {
@@ -37,7 +39,12 @@ pub(super) fn read_permit(extensions: &Extensions) -> Result<Option<RolePermit>,
     if lasts > LONGEST_PROMISE.times(2) {
         return Err(SchemaError::value("the right to a role", lasts));
     }
-    Ok(Some(RolePermit { epoch: Epoch(epoch), answered, lasts }))
+    let fence = extensions.get(&PERMIT_FENCE).map(|bytes| from_bytes(bytes)).transpose()?;
+    let fence = fence.map(Span::from_nanos);
+    if let Some(fence) = fence.filter(|fence| *fence > LONGEST_PROMISE) {
+        return Err(SchemaError::value("the fence window of a role", fence));
+    }
+    Ok(Some(RolePermit { epoch: Epoch(epoch), answered, lasts, fence }))
 }
 
 pub(super) fn write_facts(facts: Option<&RoleFacts>, extensions: &mut Extensions) {
@@ -68,8 +75,12 @@ mod tests {
     #[test]
     fn a_permit_and_the_active_role_are_read_as_they_were_written() {
         let lasts = LONGEST_PROMISE.times(2);
-        let permit = RolePermit { epoch: Epoch(7), answered: 300, lasts };
-        assert_eq!(read_permit(&write_permit(Some(&permit))), Ok(Some(permit)));
+        let permit = RolePermit { epoch: Epoch(7), answered: 300, lasts, fence: None };
+        for permit in [permit, RolePermit { fence: Some(LONGEST_PROMISE), ..permit }] {
+            assert_eq!(read_permit(&write_permit(Some(&permit))), Ok(Some(permit)));
+        }
+        let slower = RolePermit { fence: Some(lasts), ..permit };
+        assert!(read_permit(&write_permit(Some(&slower))).is_err());
         let longer = RolePermit { lasts: lasts.plus(Span::from_nanos(1)), ..permit };
         assert!(read_permit(&write_permit(Some(&longer))).is_err());
         for active in [None, Some(Epoch(u64::MAX))] {

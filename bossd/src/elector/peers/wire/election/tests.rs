@@ -55,6 +55,7 @@ fn every_message() -> Vec<Message> {
                 epoch: Epoch(u64::MAX),
                 answered: u64::MAX,
                 lasts: Span::from_millis(800),
+                fence: Some(Span::from_millis(50)),
             }),
         },
         Message::HeartbeatReply { seq: Some(1), version, facts: Facts::default() },
