@@ -51,6 +51,16 @@ impl Node {
             || leader.commands.iter().any(|(_, command)| matches!(command, Command::Member(_)))
     }
 
+    /// N8: returns until when a lease of this node may rest on the answers that the record has given so far.
+    pub(super) fn may_rest_on(&self, store: &NodeId) -> Moment {
+        let supported = match &self.standing {
+            Mode::Leader(leader) => leader.progress.get(store).and_then(|it| it.supports_until),
+            Mode::Follower | Mode::PreCandidate(_) | Mode::Candidate(_) => None,
+        };
+        let lease = self.own_lease.map(|lease| lease.until);
+        lease.unwrap_or_default().latest(supported.unwrap_or_default())
+    }
+
     /// N9: returns whether this node has found the record with the bound incarnation.
     pub(crate) fn has_bound_record(&self, store: &NodeId) -> bool {
         let peer = self.peers.get(store).filter(|peer| peer.connected);

@@ -170,8 +170,8 @@ impl Proxy {
     /// be answered.
     pub fn new(node: &Node, store: &NodeId, seed: u64) -> Self {
         let mut random = Jitter::new(draw(&mut Jitter::new(seed)) ^ node.outbox.generation());
-        // N8: it may rest on the answers of an earlier proxy.
-        let lease = node.own_lease.filter(|_| !node.sabotage.is(Mutant::N8ForgetsEarlierProxy));
+        let forgets = node.sabotage.is(Mutant::N8ForgetsEarlierProxy);
+        let rests_until = if forgets { Moment::default() } else { node.may_rest_on(store) };
         Self {
             store: store.clone(),
             me: node.me.clone(),
@@ -193,7 +193,7 @@ impl Proxy {
             look_at: None,
             others_since: None,
             is_quiet: false,
-            rests_until: lease.map_or(Moment::default(), |lease| lease.until),
+            rests_until,
             outdated_at: None,
             begun: None,
             broken: None,
