@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use control::reload::{Change, Effect, ReloadOutcome};
-use election::{Moment, Span};
+use election::{Moment, Phase, Snapshot, Span};
 use tokio::runtime::Handle;
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::task::AbortHandle;
@@ -13,7 +13,7 @@ use tracing::info;
 
 use super::Driver;
 use crate::clock;
-use crate::config::{Attach, can_be_applied, canonical_of, differences, is_order};
+use crate::config::{Attach, HooksConfig, can_be_applied, canonical_of, differences, is_order};
 use crate::elector::control::{Access, ReloadRequest};
 use crate::elector::look_ups::LookUps;
 use crate::elector::prepare::{Before, Prepared, prepare};
@@ -147,10 +147,30 @@ impl Driver {
         self.send_to_executor(ToExecutor::Taken(taken));
     }
 
+    /// X2: refuses a longer escalation that does not fit into D of this node's claim. The next boss waits only
+    /// for that, whatever the cluster or the file says by now. After a failed demote, that time is over.
+    fn require_room(&self, hooks: &HooksConfig) -> Result<(), String> {
+        let Snapshot { me, incarnation, phase, stuck, state, .. } =
+            self.node.snapshot(clock::now());
+        let held = state.claim.held_by(&me, incarnation).filter(|_| phase != Phase::Idle && !stuck);
+        let Some(fence) = held.map(|held| held.fence) else { return Ok(()) };
+        let needs = hooks.escalation_budget();
+        let grows = needs > self.background.config.hooks.escalation_budget();
+        if !grows || hooks.check_room(fence).is_ok() {
+            return Ok(());
+        }
+        Err(format!(
+            "this server became boss with a fence window of {fence}, which is too short for the {needs} \
+             that on-fence-failure would take. Apply the longer fence-window, hand over with `bossctl \
+             resign`, then reload again"
+        ))
+    }
+
     /// Applies the whole configuration, or nothing.
     fn take(&mut self, prepared: Prepared) -> Result<AppliedReload, Vec<String>> {
         let Prepared { config, canonical, tls, facts, cluster_ids, access, mut notes, store } =
             prepared;
+        self.require_room(&config.hooks).map_err(|why| vec![why])?;
         self.peers.renew(&tls, &cluster_ids).map_err(|error| vec![error.to_string()])?;
         logging::set_level(config.log.level);
         self.reloading.first_access.abort();

@@ -9,6 +9,7 @@ use control::comparison::Comparison;
 use control::model::Status;
 use harness::{Bed, bossctl};
 
+use crate::reloading::reload;
 use crate::steps::{all_say, quick, stop_all};
 
 /// The output and exit status of bossctl.
@@ -136,4 +137,31 @@ fn a_file_that_cannot_be_applied_changes_nothing_and_the_reason_is_given() {
     let after = bed.status_of(0).this.state_version;
     assert_eq!(after, before, "no version came of it");
     bed.judge(Some(&boss));
+}
+
+#[test]
+fn a_boss_takes_no_escalation_that_is_too_long_for_the_fence_window_of_its_promote() {
+    let mut bed = Bed::start(&quick(&["alpha", "beta", "gamma"]));
+    let boss = bed.boss();
+    let file = changed(&bed, &[("fence-window = \"400ms\"", "fence-window = \"5s\"")]);
+    assert_eq!(apply(&bed, boss.index, &[file.to_str().expect("UTF-8")]).status, Some(0));
+    all_say(&mut bed, "the new fence window", |status| status.timing.fence_ms == 5_000);
+    // [hooks] is the last section of the file.
+    let lines = "on-fence-failure = \"command\"\nescalation-command = [\"/bin/true\"]\n\
+                 escalation-timeout = \"2s\"\n";
+    let other = (boss.index + 1) % 3;
+    for node in [bed.node(boss.index), bed.node(other)] {
+        fs::copy(&file, node.config()).expect("copied");
+        let own = node.dir.join("node.toml");
+        fs::write(&own, fs::read_to_string(&own).expect("read") + lines).expect("written");
+    }
+    assert!(reload(&bed, other).taken);
+    let refused = reload(&bed, boss.index);
+    let problems = refused.problems.join("\n");
+    assert!(!refused.taken && problems.contains("a fence window of 400 ms"), "{refused:?}");
+
+    let mut command = Command::new(bossctl());
+    command.arg("--socket").arg(bed.node(boss.index).socket()).args(["resign", "--wait"]);
+    assert!(command.output().expect("bossctl runs").status.success());
+    assert!(reload(&bed, boss.index).taken);
 }
