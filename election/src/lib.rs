@@ -113,7 +113,7 @@ pub use moment::{Moment, Span};
 pub use mutant::Mutant;
 pub use node::{InitialState, Node};
 pub use note::{Level, Note};
-pub use permit::Executor;
+pub use permit::{Executor, Lateness};
 pub use preference::{Criterion, ranking, ranking_by_health};
 pub use preview::Preview;
 pub use ready::{Act, Effect, Ready, Reason};

@@ -24,6 +24,7 @@ use crate::executor_messages::{ExecutorAlarm, ExecutorReport, Order, Permit, fen
 use crate::id::Epoch;
 use crate::moment::{Moment, Span};
 use crate::mutant::{Mutant, Sabotage};
+pub use start::Lateness;
 use work::{Deadlines, Retry, Work, pause_after};
 
 /// The executor's state machine. The caller reads both clocks before each call, and calls

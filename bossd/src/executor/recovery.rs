@@ -3,7 +3,7 @@
 
 use std::io;
 
-use election::{Epoch, Executor, Marker, Span};
+use election::{Epoch, Executor, Lateness, Marker, Span};
 use tracing::warn;
 
 use super::blocking::run_within;
@@ -15,6 +15,7 @@ use super::record::Record;
 use super::runner::Runner;
 use super::runner::survivors::Survivors;
 use super::runner::tree::orphans::TasksOf;
+use super::stand_in;
 use crate::clock;
 use crate::config::Config;
 use crate::ipc::marker::MarkerFile;
@@ -42,10 +43,14 @@ pub(super) async fn daemon(environment: Environment) -> Result<Daemon, ExecutorE
         _ if environment.is_clean_up => own_claim_in_time(&config).await,
         _ => own_claim(&config),
     };
+    let fence_end = match found {
+        Marker::Acting { epoch, .. } => stand_in::fence_end(epoch),
+        Marker::Idle { .. } | Marker::Missing | Marker::Unreadable => None,
+    };
     let start = || {
         let (now, graceful) = (clock::now(), config.hooks.timeout);
-        let waited = begun.elapsed(now);
-        Executor::start_late(now, waited, found, claim, fence, escalation, graceful)
+        let late = Lateness { waited: begun.elapsed(now), fence_end };
+        Executor::start_late(now, late, found, claim, fence, escalation, graceful)
     };
     let mut machine = start();
     let survivors = environment.runner.survivors().clone();

@@ -3,6 +3,8 @@
 //! and needs no service manager, no bus and no elector. The service manager runs a clean-up after
 //! it, which does the same if the stand-in has died as well.
 
+mod fence_end;
+
 use std::io;
 use std::os::fd::AsFd;
 use std::os::unix::net::UnixStream;
@@ -14,7 +16,7 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::thread;
 use std::time::Duration;
 
-use election::Marker;
+use election::{Epoch, Marker, Moment};
 use nix::sys::signal::Signal;
 use nix::unistd::getppid;
 use tokio::net::unix::pipe::Receiver;
@@ -22,6 +24,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::oneshot;
 use tracing::warn;
 
+use self::fence_end::{FenceEnd, never_wait};
 use super::Effects;
 use super::clean_up::AfterFailure;
 use super::record::{Record, remembered};
@@ -85,6 +88,16 @@ impl StandIn {
     /// Returns whether the stand-in could be started and has not ended since.
     pub(super) fn runs(&self) -> bool {
         self.running.lock().unwrap_or_else(PoisonError::into_inner).is_some()
+    }
+
+    /// Tells the stand-in when the urgent demote of `epoch` must be over.
+    pub(super) fn tell_fence_end(&self, epoch: Epoch, end: Moment) {
+        let running = self.running.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(pipe) = running.as_ref().and_then(|running| running.child.stdin.as_ref())
+            && never_wait(pipe).is_ok()
+        {
+            FenceEnd { epoch, end }.send(pipe);
+        }
     }
 
     /// Called when a child has ended. If it was the stand-in, another one is started beside the
@@ -158,7 +171,10 @@ pub fn run(records: &Path, config: &Path, effects: Effects) -> u8 {
         // This is the only place that sets it.
         let _ = SINCE.set(began);
     }
-    wait_for_the_end(&io::stdin());
+    if let Some(told) = wait_for_the_end(&io::stdin()) {
+        // This is the only place that sets it.
+        let _ = TOLD.set(told);
+    }
     let (mut pause, after_failure) =
         (BEFORE_ANOTHER, AfterFailure::retry_unless(systemd::is_unit()));
     match MarkerFile::new(records).read() {
@@ -190,9 +206,24 @@ pub(super) fn since() -> Option<u64> {
     SINCE.get().copied()
 }
 
+/// In a stand-in, returns when the fence window of `epoch` ends, if the executor had begun its urgent demote.
+pub(super) fn fence_end(epoch: Epoch) -> Option<Moment> {
+    TOLD.get().filter(|told| told.epoch == epoch).map(|told| told.end)
+}
+
+/// Waits for the end of the executor, and returns the last thing that it has told.
+fn wait_for_the_end(pipe: &impl AsFd) -> Option<FenceEnd> {
+    // A thread that a disk holds keeps the pipe open after the end of its process.
+    never_wait(pipe).ok()?;
+    let mut told = None;
+    wait_for_a_sign(pipe, &mut told);
+    FenceEnd::receive(pipe, &mut told);
+    told
+}
+
 /// Waits for the signal or the end of the pipe, whichever comes first. If neither is available, the
 /// executor has already ended.
-fn wait_for_the_end(pipe: &impl AsFd) {
+fn wait_for_a_sign(pipe: &impl AsFd, told: &mut Option<FenceEnd>) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build();
     let Ok(runtime) = runtime else { return };
     runtime.block_on(async {
@@ -205,26 +236,25 @@ fn wait_for_the_end(pipe: &impl AsFd) {
         if parent::tell_its_end_by(wakes) {
             tokio::select! {
                 () = ended => {}
-                () = end_of(pipe) => {}
+                () = end_of(pipe, told) => {}
                 never = memory::keep_giving_back() => match never {},
             }
         }
     });
 }
 
-async fn end_of(pipe: &impl AsFd) {
+async fn end_of(pipe: &impl AsFd, told: &mut Option<FenceEnd>) {
     let Ok(pipe) = pipe.as_fd().try_clone_to_owned().and_then(Receiver::from_owned_fd) else {
         return;
     };
-    // The executor never writes to the pipe.
-    while pipe.readable().await.is_ok() {
-        let read = pipe.try_read(&mut [0; 1]);
-        if !read.is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock) {
-            return;
-        }
-    }
+    let mut until_closed = || {
+        let is_open = FenceEnd::receive(&pipe, told);
+        if is_open { Err(io::ErrorKind::WouldBlock.into()) } else { Ok(()) }
+    };
+    while pipe.readable().await.is_ok() && pipe.try_io(&mut until_closed).is_err() {}
 }
 
+static TOLD: OnceLock<FenceEnd> = OnceLock::new();
 static SINCE: OnceLock<u64> = OnceLock::new();
 /// The hidden option of bossd.
 pub(super) const OPTION: &str = "--stand-in";
@@ -239,13 +269,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_stand_in_waits_until_the_pipe_is_closed() {
+    fn the_stand_in_waits_until_the_pipe_is_closed_and_keeps_the_last_message() {
         let (ours, theirs) = io::pipe().expect("a pipe");
         let waiting = thread::spawn(move || wait_for_the_end(&ours));
         let copy = theirs.try_clone().expect("a second handle");
         drop(theirs);
         assert!(!waiting.is_finished());
+        let told = |epoch| FenceEnd { epoch: Epoch(epoch), end: Moment { boot: 1, raw: u64::MAX } };
+        told(7).send(&copy);
+        told(8).send(&copy);
         drop(copy);
-        waiting.join().expect("it returned");
+        assert_eq!(waiting.join().expect("it returned"), Some(told(8)));
     }
 }

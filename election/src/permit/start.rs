@@ -12,6 +12,15 @@ use crate::moment::{Moment, Span};
 use crate::mutant::Mutant;
 use crate::mutant::Sabotage;
 
+/// What a start knows about the part of D that is gone.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Lateness {
+    /// The time since the start of this process.
+    pub waited: Span,
+    /// The end of D, if the last run had begun its urgent demote.
+    pub fence_end: Option<Moment>,
+}
+
 impl Executor {
     /// X5: starts from the marker and from the epoch of this node's claim in the state file. If
     /// effects may be active, the first order is an urgent demote.
@@ -23,14 +32,13 @@ impl Executor {
         escalation: Span,
         graceful: Span,
     ) -> Self {
-        Self::start_late(now, Span::ZERO, marker, own_claim, fence, escalation, graceful)
+        Self::start_late(now, Lateness::default(), marker, own_claim, fence, escalation, graceful)
     }
 
-    /// Like [`Self::start`], but `waited` after the start of this process. That time is a part of
-    /// D.
+    /// Like [`Self::start`], but with less of D.
     pub fn start_late(
         now: Moment,
-        waited: Span,
+        Lateness { waited, fence_end }: Lateness,
         marker: Marker,
         own_claim: Option<Epoch>,
         fence: Span,
@@ -58,6 +66,7 @@ impl Executor {
             // The time without a process that could demote: a third of D for the watchdog, then the
             // kill.
             let until = now.minus(fence.part(3).plus(fence_reserve(fence)).plus(waited));
+            let until = fence_end.map_or(until, |end| until.earliest(end.minus(fence)));
             executor.permit = Some(Permit { epoch: last, until, fence });
             executor.fence(now);
         } else {

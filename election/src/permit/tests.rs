@@ -58,7 +58,8 @@ fn a_wait_before_the_clean_up_counts_against_the_fence_window() {
     let now = at(10_000);
     let left = D.minus(D.part(3)).minus(RESERVE);
     let after = |waited: Span| {
-        budget(&mut Executor::start_late(now, waited, marker, None, D, escalation, GRACEFUL))
+        let late = Lateness { waited, fence_end: None };
+        budget(&mut Executor::start_late(now, late, marker, None, D, escalation, GRACEFUL))
     };
     let waited = left.part(2);
     let (hooks, end) = after(waited);
@@ -66,6 +67,22 @@ fn a_wait_before_the_clean_up_counts_against_the_fence_window() {
     assert!(!hooks.over_when_either(now) && hooks.plus(RESERVE).over_when_either(end));
     // D is over, so it counts from now on, as after a suspend.
     assert_eq!(after(left), (now.plus(D.minus(escalation).minus(RESERVE)), now.plus(D)));
+}
+
+#[test]
+fn a_clean_up_during_an_urgent_demote_has_only_the_rest_of_its_fence_window() {
+    let (now, escalation) = (at(10_000), Span::from_millis(100));
+    let end_with = |left: Span| {
+        let marker = Marker::Acting { epoch: Epoch(7), fence: D };
+        let late = Lateness { waited: Span::ZERO, fence_end: Some(now.plus(left)) };
+        budget(&mut Executor::start_late(now, late, marker, None, D, escalation, GRACEFUL)).1
+    };
+    assert_eq!(end_with(D.part(4)), now.plus(D.part(4)));
+    assert_eq!(
+        end_with(D),
+        budget(&mut started(now, escalation)).1,
+        "never more than the estimate"
+    );
 }
 
 #[test]

@@ -88,12 +88,12 @@ impl Settings {
         let Timing { lease, fence, .. } = self.timing;
         let half = lease.part(2).max(SHORTEST_HEARTBEAT.times(8));
         let least = Timing { lease: half, heartbeat: half.part(8), ..self.timing };
-        let (lease, fence) = if self.change_widely {
+        let (longer, fence) = if self.change_widely {
             (lease.times(10), fence.times(4))
         } else {
             (lease.times(3).part(2), fence.times(3).part(2))
         };
-        let most = Timing { lease, heartbeat: lease.part(4), fence, ..self.timing };
+        let most = Timing { lease: longer, heartbeat: longer.part(4), fence, ..self.timing };
         (least, most)
     }
 }

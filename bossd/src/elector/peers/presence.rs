@@ -89,6 +89,7 @@ impl PresenceReport {
     }
 
     /// Returns the same report for a receiver that gets it so much later.
+    #[must_use]
     pub fn after(mut self, elapsed: Span) -> Self {
         for ms in self.absent.iter_mut().filter_map(|absence| absence.for_ms.as_mut()) {
             *ms = ms.saturating_add(elapsed.as_millis());

@@ -119,6 +119,11 @@ impl Daemon {
             }
             Order::Promote { epoch } => self.transitions.promote(epoch),
             Order::Demote { epoch, limit, urgent } => {
+                if let Some(end) = self.machine.borrow().emergency_end()
+                    && let Some(stand_in) = &self.environment.stand_in
+                {
+                    stand_in.tell_fence_end(epoch, end);
+                }
                 self.tell(ToElector::Demoting { epoch: epoch.0 });
                 self.transitions.explain_demote(self.own_reason(urgent));
                 self.transitions.demote(epoch, limit, urgent);
