@@ -66,7 +66,11 @@ impl Executor {
             // The time without a process that could demote: a third of D for the watchdog, then the
             // kill.
             let until = now.minus(fence.part(3).plus(fence_reserve(fence)).plus(waited));
-            let until = fence_end.map_or(until, |end| until.earliest(end.minus(fence)));
+            // If that end has just passed, D must not count anew: the hooks have had their time. One that is
+            // long over belongs to a demote that has failed, or to the time before a suspend.
+            let end = fence_end.filter(|end| !end.plus(fence).over_when_either(now));
+            let end = end.map(|end| end.latest(now.plus(fence_reserve(fence))));
+            let until = end.map_or(until, |end| until.earliest(end.minus(fence)));
             executor.permit = Some(Permit { epoch: last, until, fence });
             executor.fence(now);
         } else {

@@ -72,17 +72,16 @@ fn a_wait_before_the_clean_up_counts_against_the_fence_window() {
 #[test]
 fn a_clean_up_during_an_urgent_demote_has_only_the_rest_of_its_fence_window() {
     let (now, escalation) = (at(10_000), Span::from_millis(100));
-    let end_with = |left: Span| {
+    let end_with = |end: Moment| {
         let marker = Marker::Acting { epoch: Epoch(7), fence: D };
-        let late = Lateness { waited: Span::ZERO, fence_end: Some(now.plus(left)) };
+        let late = Lateness { waited: Span::ZERO, fence_end: Some(end) };
         budget(&mut Executor::start_late(now, late, marker, None, D, escalation, GRACEFUL)).1
     };
-    assert_eq!(end_with(D.part(4)), now.plus(D.part(4)));
-    assert_eq!(
-        end_with(D),
-        budget(&mut started(now, escalation)).1,
-        "never more than the estimate"
-    );
+    let estimate = budget(&mut started(now, escalation)).1;
+    assert_eq!(end_with(now.plus(D.part(4))), now.plus(D.part(4)));
+    assert_eq!(end_with(now.plus(D)), estimate, "never more than that");
+    assert_eq!(end_with(now.minus(D.part(4))), now.plus(RESERVE), "the escalation is overdue");
+    assert_eq!(end_with(now.minus(D)), estimate, "that demote is long over");
 }
 
 #[test]
