@@ -206,7 +206,7 @@ impl Node {
             self.answer_when_committed(id);
         }
         if let Mode::Leader(leader) = &mut self.standing {
-            leader.ordered_at.take_if(|_| leader.commands.is_empty());
+            leader.order.take_if(|_| leader.commands.is_empty());
         }
     }
 

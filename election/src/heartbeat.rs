@@ -177,6 +177,9 @@ impl Node {
             let lease = self.hard.state.timing.record_promise();
             heartbeat = heartbeat.map(|heartbeat| SentHeartbeat { lease, ..heartbeat });
         }
+        if let Some(order) = leader.order.as_mut().filter(|order| seq > order.seq) {
+            order.answered.insert(from.clone());
+        }
         let progress = leader.progress.entry(from.clone()).or_default();
         progress.facts = facts;
         let ahead = |epoch: &Epoch| epoch.0.saturating_sub(leader.term.0);

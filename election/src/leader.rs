@@ -11,6 +11,7 @@ use crate::handover::Handover;
 use crate::heartbeat::SentHeartbeat;
 use crate::id::{Epoch, NodeId, Term, Version};
 use crate::lease::{Lease, Promise};
+use crate::membership::WaitingOrder;
 use crate::message::Facts;
 use crate::moment::Moment;
 use crate::node::{Mode, Node};
@@ -59,8 +60,7 @@ pub(crate) struct Leader {
     pub higher_term: Option<Term>,
     /// Commands that wait for the next version.
     pub commands: VecDeque<(u64, Command)>,
-    /// M1: when the last change of members came that had to wait. `None` if none waits.
-    pub ordered_at: Option<Moment>,
+    pub order: Option<WaitingOrder>,
     /// Commands to answer when the present version is committed.
     pub answers: Vec<u64>,
     /// G6: when each member that got a permit has given up its role, if it hears nothing more.
@@ -127,7 +127,7 @@ impl Node {
             refresh: None,
             higher_term: None,
             commands: VecDeque::new(),
-            ordered_at: None,
+            order: None,
             answers: Vec::new(),
             rights: BTreeMap::new(),
             roles_since: None,

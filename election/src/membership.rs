@@ -2,6 +2,8 @@
 //! step, how a member with a new state directory gets its vote back, and how a node learns that it
 //! was removed.
 
+use std::collections::BTreeSet;
+
 use crate::cluster_state::MemberChanges;
 use crate::command::{Answer, Command, CommandError, MemberChange};
 use crate::id::{Incarnation, NodeId};
@@ -61,6 +63,26 @@ impl MemberChange {
     }
 }
 
+/// M1: the last order that changes a vote, while orders wait. Older answers do not count for it, because a
+/// voter may have just crashed.
+#[derive(Clone, PartialEq, Eq, Hash, Debug)]
+pub(crate) struct WaitingOrder {
+    pub at: Moment,
+    /// The number of the last heartbeat before it.
+    pub seq: u64,
+    /// The members that have answered a later one.
+    pub answered: BTreeSet<NodeId>,
+}
+
+/// M1: returns whether the others must be there for this change of a member.
+fn needs_answers(before: Option<&Member>, after: Option<&Member>) -> bool {
+    let kind = |member: Option<&Member>| member.map(|it| it.kind).filter(|kind| kind.votes());
+    let moves_record = before
+        .zip(after)
+        .is_some_and(|(old, new)| old.address.is_store() && old.address != new.address);
+    kind(before) != kind(after) || (moves_record && kind(before).is_some())
+}
+
 /// M1: counts the votes that only one of two lists has. Another
 /// incarnation of a voter is another vote.
 fn votes_apart(old: &Members, new: &Members) -> usize {
@@ -81,14 +103,12 @@ pub(crate) fn has_same_incarnation(one: &Members, other: &Members, name: &NodeId
 
 impl Node {
     /// M1 to M4: returns `members` with the change, or `None` if the change has to wait for a later
-    /// version. `members` already has the other changes of the next version. A change of votes waits
-    /// for answers that are newer than `ordered_at`.
+    /// version. `members` already has the other changes of the next version.
     pub(crate) fn list_after(
         &self,
         now: Moment,
         members: &Members,
         change: &MemberChange,
-        ordered_at: Option<Moment>,
     ) -> Result<Option<Members>, CommandError> {
         let node = change.node();
         let member = change.applied(members)?;
@@ -114,6 +134,7 @@ impl Node {
             return Err(CommandError::MembersStay(why));
         }
         let (had_vote, votes) = (before.is_some_and(Kind::votes), after.is_some_and(Kind::votes));
+        let asks = needs_answers(members.find(node), member.as_ref());
         let changed = members.with(node, member);
         let changed = changed.map_err(|error| CommandError::MembersStay(error.to_string()))?;
         if has_too_many_servers(&changed) && !has_too_many_servers(members) {
@@ -144,12 +165,9 @@ impl Node {
             }
         }
         // The record at the old address does not matter to the new one.
-        let is_doubtful = |it: &NodeId| {
-            !(moves_record && it == node)
-                && ordered_at.is_some_and(|at| self.counts_by_old_answer(it, at, now))
-        };
-        let waits =
-            (had_vote != votes || loses_voter || moves_record) && changed.voting().any(is_doubtful);
+        let is_needed = |it: &NodeId| !(moves_record && it == node);
+        let is_doubtful = |it: &NodeId| self.owes_answer(it) && self.is_answering(it, now);
+        let waits = asks && changed.voting().any(|it| is_needed(it) && is_doubtful(it));
         if had_vote == votes {
             return Ok((!waits).then_some(changed));
         }
@@ -175,34 +193,39 @@ impl Node {
         Ok(ready.then_some(changed))
     }
 
-    /// M1: returns whether `node` counts as answering only by what is older than `since`. It may have
-    /// crashed meanwhile. That ends with its next answer, or after L without one.
-    fn counts_by_old_answer(&self, node: &NodeId, since: Moment, now: Moment) -> bool {
-        let Mode::Leader(leader) = &self.standing else { return false };
-        let asked_at = if self.is_store(node) {
+    /// M1: returns whether `node` has yet to answer what was sent after the waiting order.
+    fn owes_answer(&self, node: &NodeId) -> bool {
+        let Some(order) = self.waiting_order() else { return false };
+        let has_answered = if self.is_store(node) {
             // N5: the proxy answers heartbeats without a request.
-            if self.sabotage.is(Mutant::M1TrustsOldRead) { Some(now) } else { self.record.asked_at }
+            self.record.written_at.is_some_and(|at| at.boot >= order.at.boot)
+                || self.sabotage.is(Mutant::M1TrustsOldRecord)
         } else {
-            let supports_until = leader.progress.get(node).and_then(|it| it.supports_until);
-            supports_until.map(|until| until.minus(self.hard.state.timing.lease))
+            *node == self.me || order.answered.contains(node)
         };
-        let is_old = asked_at.is_none_or(|at| at.boot < since.boot);
-        *node != self.me
-            && self.is_answering(node, now)
-            && is_old
-            && !self.sabotage.is(Mutant::M1TrustsOldAnswers)
+        !has_answered && !self.sabotage.is(Mutant::M1TrustsOldAnswers)
     }
 
-    /// M1: refuses an operator's change that is not possible now. If it has to wait, the members are
+    fn waiting_order(&self) -> Option<&WaitingOrder> {
+        let Mode::Leader(leader) = &self.standing else { return None };
+        leader.order.as_ref()
+    }
+
+    /// M1: refuses an operator's change that is not possible now. If it changes a vote, the members are
     /// asked at once.
     pub(crate) fn examine_change(
         &mut self,
         now: Moment,
         change: &MemberChange,
     ) -> Result<(), CommandError> {
-        let waits = self.list_after(now, &self.hard.state.members, change, Some(now))?.is_none();
-        if waits && let Mode::Leader(leader) = &mut self.standing {
-            (leader.ordered_at, leader.next_heartbeat) = (Some(now), now);
+        let members = &self.hard.state.members;
+        self.list_after(now, members, change)?;
+        if needs_answers(members.find(change.node()), change.applied(members)?.as_ref())
+            && let Mode::Leader(leader) = &mut self.standing
+        {
+            leader.order =
+                Some(WaitingOrder { at: now, seq: leader.seq, answered: BTreeSet::new() });
+            leader.next_heartbeat = now;
         }
         Ok(())
     }
@@ -252,6 +275,7 @@ impl Node {
         let supports_until = progress.and_then(|progress| progress.supports_until);
         if supports_until.is_none_or(|until| until.over_when_either(now))
             || self.why_gone(node).is_some()
+            || self.is_overdue(node, now)
         {
             return Some(if self.is_store(node) {
                 "its store does not answer the leader; try `bossctl store check`"
@@ -298,7 +322,15 @@ impl Node {
 
     /// Returns whether `node` is this leader, or has answered it within L and is not known to be gone.
     fn is_answering(&self, node: &NodeId, now: Moment) -> bool {
-        *node == self.me || (!self.is_unheard(node, now) && self.why_gone(node).is_none())
+        let is_silent = self.is_unheard(node, now) || self.is_overdue(node, now);
+        *node == self.me || (!is_silent && self.why_gone(node).is_none())
+    }
+
+    /// M1: returns whether `node` has owed an answer for 2L. Its old ones may still arrive.
+    fn is_overdue(&self, node: &NodeId, now: Moment) -> bool {
+        let patience = self.hard.state.timing.lease.times(2);
+        self.waiting_order().is_some_and(|order| order.at.elapsed(now) >= patience)
+            && self.owes_answer(node)
     }
 
     /// Returns whether `node` would store the next version of this leader.
@@ -324,8 +356,7 @@ impl Node {
         id: u64,
         change: MemberChange,
     ) {
-        let ordered_at = self.require_leader().ok().and_then(|leader| leader.ordered_at);
-        match self.list_after(now, &next.so_far().members, &change, ordered_at) {
+        match self.list_after(now, &next.so_far().members, &change) {
             Ok(Some(members)) => {
                 let next = next.change();
                 next.members = members;

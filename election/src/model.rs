@@ -11,6 +11,7 @@ use crate::heartbeat::SentHeartbeat;
 use crate::jitter::Jitter;
 use crate::leader::{Leader, Progress};
 use crate::lease::{Lease, Promise};
+use crate::membership::WaitingOrder;
 use crate::moment::{Moment, Passed, Span};
 use crate::node::{Mode, Node};
 use crate::own_role::{ActiveRole, OwnRole, Replies, RoleRight};
@@ -74,7 +75,7 @@ impl Node {
             released: _,
             peers: _,
             stopped: _,
-            record: RecordNews { lost: _, asked_at },
+            record: RecordNews { lost: _, written_at },
             complaints: _,
             hold_off_ends,
             campaign,
@@ -108,7 +109,7 @@ impl Node {
             trial.shift(passed);
         }
         maybe_earlier(retry_write_at, passed);
-        maybe_earlier(asked_at, passed);
+        maybe_earlier(written_at, passed);
         role.shift(passed);
     }
 
@@ -182,6 +183,9 @@ impl Leader {
         let base = self.sent.front().map_or(self.seq, |it| it.seq - 1);
         self.sent.iter_mut().for_each(|it| it.seq -= base);
         self.seq -= base;
+        if let Some(order) = &mut self.order {
+            order.seq = order.seq.saturating_sub(base);
+        }
         base
     }
 
@@ -211,7 +215,7 @@ impl Leader {
             refresh,
             higher_term: _,
             commands: _,
-            ordered_at,
+            order,
             answers: _,
             rights,
             roles_since,
@@ -243,7 +247,9 @@ impl Leader {
             earlier(end, passed);
         }
         maybe_earlier(roles_since, passed);
-        maybe_earlier(ordered_at, passed);
+        if let Some(WaitingOrder { at, seq: _, answered: _ }) = order {
+            earlier(at, passed);
+        }
     }
 }
 

@@ -224,8 +224,8 @@ mutants! {
     M1KeepsOldLease,
     /// M1: a change counts on answers that are older than the order.
     M1TrustsOldAnswers,
-    /// M1: a change counts on a record that was last seen before the order.
-    M1TrustsOldRead,
+    /// M1: a change counts on a record that was last written before the order.
+    M1TrustsOldRecord,
     /// M2: the lease rests on a list of voters that is not on disk.
     M2CountsUnwritten,
     /// M2: a node without a vote in its own state gives none to a candidate with a newer one.

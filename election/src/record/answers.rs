@@ -44,9 +44,6 @@ impl Proxy {
             self.view.trouble = None;
         }
         self.answered_at = Some(now);
-        if !says_changed {
-            self.asked_at = Some(sent);
-        }
         match answer {
             StoreAnswer::Missing => self.has_read(now, Found::Missing),
             StoreAnswer::Strange { tag, why } => {

@@ -111,10 +111,7 @@ impl Proxy {
         let is_of_earlier_term = others
             && self.voter(node).is_some_and(|known| known.record.term < leader.term)
             && !self.was_read_within(leader.elected_at.elapsed(now).plus(LATE), now);
-        // M1: without a promise, the write of one shows the record.
-        let is_before_order = is_covered
-            && leader.ordered_at.is_some_and(|at| self.asked_at.is_none_or(|it| it.boot < at.boot));
-        if is_unread || is_old || is_of_earlier_term || is_before_order {
+        if is_unread || is_old || is_of_earlier_term {
             return self.read(now, node);
         }
         // From here on, the record is the one that was read.
@@ -131,7 +128,7 @@ impl Proxy {
                 self.reply(record.term, Message::HeartbeatReply { seq: None, version, facts });
             }
         } else if is_needed {
-            self.keep_promise(now, node, leader.term, record);
+            self.keep_promise(now, node, leader, record);
         } else if self.is_quiet && self.is_free(now, node) {
             let life = record.incarnation;
             let knows_itself = record.state.knows(&self.store, life)
@@ -154,13 +151,14 @@ impl Proxy {
     }
 
     /// N4: writes the promise to this leader if it is missing, if a third of it is over, or if the node
-    /// has a newer state.
-    fn keep_promise(&mut self, now: Moment, node: &Node, term: Term, record: Record) {
-        let before = record.state.version;
+    /// has a newer state. M1: it also does so after an order that changes a vote.
+    fn keep_promise(&mut self, now: Moment, node: &Node, leader: &Leader, record: Record) {
+        let (term, before) = (leader.term, record.state.version);
         let next = led(node, term, record);
         let renewed = self.cover.filter(|cover| cover.term == term).is_some_and(|cover| {
             let third = node.hard.state.timing.record_promise().part(3);
             !cover.sent.plus(third).over_when_either(now)
+                && leader.order.as_ref().is_none_or(|order| cover.sent.boot >= order.at.boot)
         });
         if !renewed || next.state.version != before {
             let next = Record { promise: Some(self.promise(now, node)), ..next };

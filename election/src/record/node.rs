@@ -15,8 +15,8 @@ use super::Record;
 pub(crate) struct RecordNews {
     /// N9, N10: the bound life of the record, if it is gone or broken.
     pub lost: Option<Incarnation>,
-    /// When the last request left whose answer has shown what the store holds.
-    pub asked_at: Option<Moment>,
+    /// When the write left that has made the promise to this leader.
+    pub written_at: Option<Moment>,
 }
 
 impl Node {

@@ -48,8 +48,6 @@ pub struct Proxy {
     pub(super) is_said_changed: bool,
     /// `None` if the last read does not count any more.
     pub(super) read_at: Option<Moment>,
-    /// M1: when the request left whose answer has shown `found`.
-    pub(super) asked_at: Option<Moment>,
     /// N7: the life of the record that was bound when a follower last looked.
     pub(super) bound: Option<Incarnation>,
     pub(super) outstanding: Option<Outstanding>,
@@ -181,7 +179,6 @@ impl Proxy {
             is_stale: true,
             is_said_changed: false,
             read_at: None,
-            asked_at: None,
             bound: None,
             outstanding: None,
             request: None,
@@ -269,7 +266,8 @@ impl Proxy {
         self.notice_return(node);
         self.judge(now, node);
         self.doubt_confirmation(node);
-        node.record = RecordNews { lost: self.lost_life(node), asked_at: self.asked_at };
+        let written_at = self.cover.map(|cover| cover.sent);
+        node.record = RecordNews { lost: self.lost_life(node), written_at };
         let told = self.tell(now, node);
         if self.may_ask(now, true) {
             self.answer_pre_vote(now, node);

@@ -37,7 +37,7 @@ const OUTSIDE: [Broken; 32] = [
     Broken::Core(Mutant::M1ChangesUncommitted),
     Broken::Core(Mutant::M1KeepsOldLease),
     Broken::Core(Mutant::M1TrustsOldAnswers),
-    Broken::Core(Mutant::M1TrustsOldRead),
+    Broken::Core(Mutant::M1TrustsOldRecord),
     Broken::Core(Mutant::M2CountsUnwritten),
     Broken::Core(Mutant::M2AsksOwnList),
     Broken::Core(Mutant::M3TakesAnybody),
