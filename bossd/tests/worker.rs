@@ -56,8 +56,10 @@ impl Worker {
         fs::write(&file, text).expect("written");
         let sources = Box::new(config::read(&file).expect("read"));
         let host_name = "alpha".to_owned();
-        config::parse(&sources, &host_name).unwrap_or_else(|error| panic!("{error}"));
-        assert!(self.to.send(ToWorker::Configuration { sources, host_name, shadow: false }));
+        let parsed = config::parse(&sources, &host_name).unwrap_or_else(|error| panic!("{error}"));
+        let run_directory = parsed.node.run_directory;
+        let message = ToWorker::Configuration { sources, host_name, run_directory, shadow: false };
+        assert!(self.to.send(message));
     }
 
     fn path(&self, name: &str) -> PathBuf {

@@ -135,6 +135,8 @@ pub(super) struct Transitions {
     network: Network,
     /// The task that sets the addresses of the last reload.
     setting_more: Option<AbortHandle>,
+    /// The configuration with which the urgent demote of this epoch began.
+    urgent: Option<(Epoch, Rc<Config>)>,
     /// Consecutive demotes that have failed.
     failed_demotes: u32,
     /// What the log says about them.
@@ -195,6 +197,7 @@ impl Transitions {
             keepalived: Rc::default(),
             preparing: Preparing::default(),
             network: environment.network.clone(),
+            urgent: None,
             failed_demotes: 0,
             attempts: Rc::default(),
             facts,

@@ -247,6 +247,11 @@ const WITHOUT_KIND: &[(&str, &str, &str)] = &[
         "not required; it makes a difference only after a change of the files and a crash",
     ),
     (
+        "executor/record/remembered.rs",
+        "{}: {error}: a clean-up would use the former on-fence-failure",
+        "not required; it makes a difference only after a crash and a failed demote",
+    ),
+    (
         "executor/settings_copy.rs",
         "{why}",
         "the copy matters only after the loss of the state directory; status says so if \

@@ -228,6 +228,8 @@ impl Daemon {
     fn apply(&mut self, found: NewFiles) {
         let NewFiles { anew, config, changes: _, notes: _ } = found;
         let config = Rc::new(config);
+        let before = &self.environment.config.hooks;
+        let escalates_otherwise = config.hooks.on_fence_failure != before.on_fence_failure;
         logging::set_level(config.log.level);
         let (escalation, graceful) = (config.hooks.escalation_budget(), config.hooks.timeout);
         self.machine.borrow_mut().set_budgets(escalation, graceful);
@@ -241,8 +243,13 @@ impl Daemon {
         self.environment.reloaded = Some(anew.sources);
         self.configure_worker();
         self.reloads.unkept = true;
-        if self.machine.borrow().is_idle() {
+        if self.machine.borrow().is_idle() || self.promote_waits() {
             self.keep_configuration();
+        } else if let Some(sources) =
+            self.environment.reloaded.clone().filter(|_| escalates_otherwise)
+        {
+            let directory = self.environment.config.node.run_directory.clone();
+            self.records.write(move || remembered::keep_escalation(&directory, sources));
         }
         if let Some(serving) = &mut self.environment.serving {
             serving.tls = anew.tls;

@@ -103,6 +103,11 @@ impl Daemon {
         self.recording.is_none() && self.machine.borrow().is_idle()
     }
 
+    /// Returns whether a promote is due that has not begun. It will use the configuration of that moment.
+    pub(super) fn promote_waits(&self) -> bool {
+        matches!(self.recording, Some(Recording::Acting { .. })) || self.transitions.promote_waits()
+    }
+
     /// Keeps all code in memory while this node has something to give up.
     pub(super) fn keep_program_in_memory(&mut self) {
         let is_needed = !self.is_at_rest() || self.transitions.has_role();
@@ -112,7 +117,11 @@ impl Daemon {
     #[inline(never)]
     fn carry_out(&mut self, order: &Order) {
         match *order {
-            Order::MarkActing(permit) => self.mark_acting(permit),
+            Order::MarkActing(permit) => {
+                // It is still the old one if the last "idle" could not be recorded.
+                self.keep_configuration();
+                self.mark_acting(permit);
+            }
             Order::Promote { epoch } if self.unrecorded == Some(epoch) => {
                 self.transitions.nothing_started();
                 self.machine.borrow_mut().handle_promoted(clock::now(), false);

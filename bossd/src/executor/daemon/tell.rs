@@ -116,8 +116,8 @@ impl Daemon {
                 let end = self.machine.borrow().emergency_end().unwrap_or(now);
                 self.watchdog.let_go(now, end, fence)
             }
-            Order::Escalate { limit, .. } => {
-                let has = self.environment.config.hooks.escalation_budget();
+            Order::Escalate { epoch, limit } => {
+                let has = self.transitions.escalates_by(*epoch).hooks.escalation_budget();
                 self.watchdog.escalate(now, limit.latest(now.plus(has)), fence)
             }
             // If a demote is stuck, killing this process would not speed it up.

@@ -25,6 +25,7 @@ impl Daemon {
         let job = WorkerJob::is_in(&environment.config).then(|| WorkerJob {
             sources: environment.reloaded.as_ref().unwrap_or(&environment.sources).clone(),
             host_name: environment.host_name.clone(),
+            run_directory: environment.config.node.run_directory.clone(),
             shadow: environment.config.node.shadow,
             is_exclusive,
         });

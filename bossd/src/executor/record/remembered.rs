@@ -45,12 +45,15 @@ pub(crate) struct SavedConfig {
     /// after a restart. Older versions did not write it.
     #[serde(default)]
     run_directory: Option<PathBuf>,
+    /// The files of a reload since the promote. Only their `on-fence-failure` counts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    reloaded: Option<Sources>,
 }
 
 impl SavedConfig {
     /// For files that no daemon has saved.
     pub(crate) fn of(sources: Sources, host_name: &str) -> Self {
-        Self { sources, host_name: host_name.to_owned(), run_directory: None }
+        Self { sources, host_name: host_name.to_owned(), run_directory: None, reloaded: None }
     }
 
     /// Returns the configuration for a clean-up.
@@ -61,6 +64,10 @@ impl SavedConfig {
             if config.control.socket == named.join(CONTROL_SOCKET) {
                 config.control.socket = directory.join(CONTROL_SOCKET);
             }
+        }
+        let reloaded = self.reloaded.as_ref().map(|it| config::parse_kept(it, &self.host_name));
+        if let Some(Ok(reloaded)) = reloaded {
+            config.hooks.on_fence_failure = reloaded.hooks.on_fence_failure;
         }
         Ok(config)
     }
@@ -74,6 +81,18 @@ pub(crate) fn keep(run_directory: &Path, sources: &Sources, host_name: &str) {
     if let Err(error) = write(run_directory, &kept) {
         let path = run_directory.join(FILE);
         warn!("{}: {error}: a clean-up would use the files as they are then", path.display());
+    }
+}
+
+/// Adds the files of a reload to the saved configuration, with which something is still active.
+pub(crate) fn keep_escalation(run_directory: &Path, sources: Sources) {
+    let path = run_directory.join(FILE);
+    let added = fs::read(&path).and_then(|bytes| {
+        let kept: SavedConfig = serde_json::from_slice(&bytes)?;
+        write(run_directory, &SavedConfig { reloaded: Some(sources), ..kept })
+    });
+    if let Err(error) = added {
+        warn!("{}: {error}: a clean-up would use the former on-fence-failure", path.display());
     }
 }
 
@@ -91,7 +110,7 @@ fn write(run_directory: &Path, kept: &SavedConfig) -> io::Result<()> {
 pub(crate) fn kept(path: &Path, host_name: &str) -> Result<SavedConfig, ConfigError> {
     // The present files may name another run directory.
     let earlier = given_run_directory().into_iter().chain(config::usual_run_directory(path));
-    let mut has_acted = earlier.filter(|directory| may_stand(directory));
+    let mut has_acted = earlier.filter(|directory| may_be_active(directory));
     if let Some(kept) = has_acted.find_map(|directory| load(&directory, path, host_name)) {
         return Ok(kept);
     }
@@ -126,7 +145,7 @@ pub(crate) fn configuration(path: &Path) -> Result<Config, ConfigError> {
     kept(path, &host_name)?.parse()
 }
 
-/// X5: returns whether an earlier run may have left hooks promoted under a configuration or a host
+/// X5: returns whether an earlier run may have left something active under a configuration or a host
 /// name that has changed since.
 pub(crate) fn has_left_other(path: &Path) -> bool {
     let Ok(host_name) = config::host_name() else { return false };
@@ -138,7 +157,12 @@ pub(crate) fn has_left_other(path: &Path) -> bool {
     let present = NodeBasics::of(&sources, &host_name).map(|me| me.run_directory);
     let is_same = (kept.sources, kept.host_name) == (sources, host_name)
         && present.as_ref() == Some(&config.node.run_directory);
-    may_stand(&config.node.record_directory()) && !is_same
+    may_be_active(&config.node.record_directory()) && !is_same
+}
+
+/// Returns whether the records in this directory say that hooks may be promoted, or that there is a role.
+fn may_be_active(directory: &Path) -> bool {
+    may_stand(directory) || Record::of_role(directory).known().is_some()
 }
 
 /// Returns whether the marker in this directory says that hooks may be promoted.

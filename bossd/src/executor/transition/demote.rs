@@ -3,6 +3,7 @@
 //! answer nor a failed hook keeps it from calling the others.
 
 use std::cell::RefCell;
+use std::rc::Rc;
 
 use election::{Epoch, Moment, Span};
 use tokio::sync::watch;
@@ -38,6 +39,7 @@ impl Transitions {
             // Before everything else, because whatever follows may hang. The demote asks again for
             // the result.
             drop(self.network.remove(epoch));
+            self.urgent = Some((epoch, self.escalates_by(epoch).clone()));
         }
         if self.promoted.is_some() {
             // The tasks of the boss end, whatever hooks still run.
@@ -128,12 +130,19 @@ impl Transitions {
         pause.min(limit.deadline.left_until_either(clock::now()).part(2))
     }
 
+    /// X2: returns the configuration for the escalation of `epoch`. An urgent demote leaves time for the one
+    /// with which it began, whatever a reload has set since.
+    pub(crate) fn escalates_by(&self, epoch: Epoch) -> &Rc<Config> {
+        let began_with = self.urgent.as_ref().filter(|(urgent, _)| *urgent == epoch);
+        began_with.map_or(&self.config, |(_, config)| config)
+    }
+
     /// Carries out `on-fence-failure` beside the queue, after the demote hooks have failed.
     pub(crate) fn escalate(&self, epoch: Epoch, limit: Moment, acted_since_boot: bool) {
         let facts = self.facts_for(HookEvent::Demote, epoch, HookState::Backup);
         let emergency = Emergency {
             facts: HookContext { urgent: true, ..facts },
-            config: self.config.clone(),
+            config: self.escalates_by(epoch).clone(),
             limit,
             runner: self.runner.clone(),
             network: self.network.clone(),

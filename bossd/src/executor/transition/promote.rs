@@ -30,6 +30,11 @@ impl Transitions {
         self.start(Next::Promote(epoch));
     }
 
+    /// Returns whether a promote waits for the end of another hook.
+    pub(crate) fn promote_waits(&self) -> bool {
+        matches!(self.next, Some(Next::Promote(_)))
+    }
+
     /// Records that no hook was started, for the demote of a promote that failed before its first
     /// hook.
     pub(crate) fn nothing_started(&mut self) {

@@ -18,6 +18,7 @@ use election::{Marker, Permit, Span};
 use super::super::bench::{Bench, LONG, eventually, run};
 use super::*;
 use crate::clock;
+use crate::config::OnFenceFailure;
 
 const NOTE: &str = "echo \"$1 ${0##*/}\" >>@/log";
 /// Logs its call, and hangs if it is told to.
@@ -310,5 +311,29 @@ fn units_that_began_to_follow_during_a_reign_are_demoted_first() {
         assert!(matches!(queue.next().await, Some(Outcome::Demoted { success: true })));
         let all = [&promoted[..], &let_go, &let_go, &["demote 10-a"], &let_go[..1]].concat();
         assert_eq!(queue.bench.lines("log"), all);
+    });
+}
+
+#[test]
+fn an_urgent_demote_escalates_as_the_configuration_said_when_it_began() {
+    run(async {
+        let mut queue = Queue::new(Bench::new());
+        queue.permit(3);
+        queue.demote(3, LONG, true);
+        // The demote has left no time for this one.
+        let mut config = Config::clone(&queue.transitions.config);
+        let argv = vec!["/bin/true".to_owned()];
+        config.hooks.on_fence_failure = OnFenceFailure::Command { argv, timeout: LONG };
+        queue.transitions.set_config(Rc::new(config));
+        queue.demote(3, LONG, true);
+        for (epoch, has_command) in [(3, false), (4, true)] {
+            queue.transitions.escalate(Epoch(epoch), clock::now().plus(LONG), true);
+            let success = loop {
+                if let Some(Outcome::Escalated { success }) = queue.outcomes.recv().await {
+                    break success;
+                }
+            };
+            assert_eq!(success, has_command, "epoch {epoch}");
+        }
     });
 }

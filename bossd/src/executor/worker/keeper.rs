@@ -3,6 +3,7 @@
 //! and the permit's loop only gets its news. Nothing runs until a worker is needed.
 
 use std::io;
+use std::path::PathBuf;
 use std::pin::pin;
 use std::process::ExitStatus;
 
@@ -54,6 +55,7 @@ pub(in crate::executor) struct WorkerJob {
     pub(in crate::executor) sources: Sources,
     /// The default name of this member.
     pub(in crate::executor) host_name: String,
+    pub(in crate::executor) run_directory: PathBuf,
     pub(in crate::executor) shadow: bool,
     /// Some of its tasks must not run on two servers.
     pub(in crate::executor) is_exclusive: bool,
@@ -71,8 +73,8 @@ impl WorkerJob {
     }
 
     fn message(self) -> ToWorker {
-        let Self { sources, host_name, shadow, is_exclusive: _ } = self;
-        ToWorker::Configuration { sources: Box::new(sources), host_name, shadow }
+        let Self { sources, host_name, run_directory, shadow, is_exclusive: _ } = self;
+        ToWorker::Configuration { sources: Box::new(sources), host_name, run_directory, shadow }
     }
 }
 

@@ -1,6 +1,8 @@
 //! The messages between the executor and its worker. Both are the same program, so they need no
 //! versions.
 
+use std::path::PathBuf;
+
 use control::interface::Done;
 use control::model::Check;
 use control::task::{ChangeTask, Task};
@@ -18,6 +20,8 @@ pub enum ToWorker {
         sources: Box<Sources>,
         /// The default name of this member.
         host_name: String,
+        /// The one in use, by which a clean-up finds the tasks. The files may name another one.
+        run_directory: PathBuf,
         /// `bossd --shadow`: only the checks run.
         shadow: bool,
     },

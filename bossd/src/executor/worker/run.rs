@@ -129,10 +129,11 @@ async fn serve() -> io::Result<()> {
 }
 
 fn handle(works: &mut [Box<dyn Work>], message: &ToWorker) {
-    if let ToWorker::Configuration { sources, host_name, shadow } = message {
+    if let ToWorker::Configuration { sources, host_name, run_directory, shadow } = message {
         // The executor has checked it.
         match config::parse_kept(sources, host_name) {
-            Ok(config) => {
+            Ok(mut config) => {
+                config.node.run_directory.clone_from(run_directory);
                 logging::set_level(config.log.level);
                 let config = Rc::new(if *shadow { config.in_shadow() } else { config });
                 for work in works.iter_mut() {

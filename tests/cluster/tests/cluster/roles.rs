@@ -16,6 +16,7 @@ use nix::sys::signal::{Signal, kill};
 
 use crate::apply::changed;
 use crate::hooks_under_fire::{ctl, wrote};
+use crate::reloading::reload;
 use crate::steps::{drain, undrain};
 use crate::tasks::{TASK, worker};
 use crate::{three, with_script};
@@ -378,4 +379,41 @@ fn a_role_that_is_removed_ends_on_its_member_while_the_boss_stays() {
     bed.agree_on(&boss);
     task.judge();
     bed.judge(Some(&boss));
+}
+
+#[test]
+fn the_stand_in_ends_the_task_of_a_role_although_the_file_names_another_run_directory() {
+    for reloads in [false, true] {
+        let mut plan = plan();
+        // The boss has no task.
+        plan.members[2].priority = 200;
+        let mut bed = Bed::prepare(&plan);
+        let task = Task::of(&bed);
+        bed.start_all().expect("started");
+        bed.make_boss(2);
+        let first = green(&mut bed, None);
+        assert_ne!(first, 2, "the oldest member gets the role");
+        let count = task.runs_on(&bed, first, 0);
+        let file = bed.node(first).dir.join("node.toml");
+        let text = fs::read_to_string(&file).expect("there");
+        assert!(text.contains("/run\"\n"), "{text}");
+        fs::write(&file, text.replace("/run\"\n", "/other\"\n")).expect("writable");
+        if reloads {
+            assert!(reload(&bed, first).taken);
+            // The next run gets its variables from the new file.
+            kill(worker(&bed, first), Signal::SIGKILL).expect("ours");
+            task.runs_on(&bed, first, count);
+        }
+        let (count, executor) = (task.log().lines().count(), bed.node(first).executor());
+        let both = [worker(&bed, first), executor.expect("it runs")];
+        // Neither sees the end of the other.
+        for signal in [Signal::SIGSTOP, Signal::SIGKILL] {
+            for pid in both {
+                kill(pid, signal).expect("ours");
+            }
+        }
+        let second = green(&mut bed, Some(first));
+        task.runs_on(&bed, second, count);
+        task.judge();
+    }
 }

@@ -18,6 +18,7 @@ fn keep(bench: &Bench, script: &str) -> WorkerKeeper {
         is_exclusive: false,
         sources: environment.sources.clone(),
         host_name: environment.host_name.clone(),
+        run_directory: environment.config.node.run_directory.clone(),
         shadow: false,
     };
     let mut keeper = WorkerKeeper::new(None, Spared::default(), Survivors::default());
