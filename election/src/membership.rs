@@ -9,7 +9,7 @@ use crate::command::{Answer, Command, CommandError, MemberChange};
 use crate::id::{Incarnation, NodeId};
 use crate::members::{Address, Kind, Member, Members};
 use crate::message::Message;
-use crate::moment::Moment;
+use crate::moment::{Moment, Span};
 use crate::mutant::Mutant;
 use crate::node::{Mode, Node};
 use crate::note::Note;
@@ -326,9 +326,12 @@ impl Node {
         *node == self.me || (!is_silent && self.why_gone(node).is_none())
     }
 
-    /// M1: returns whether `node` has owed an answer for 2L. Its old ones may still arrive.
+    /// M1: returns whether `node` has owed an answer for 2L, or a store for two requests if that is longer.
+    /// Its old ones may still arrive.
     fn is_overdue(&self, node: &NodeId, now: Moment) -> bool {
-        let patience = self.hard.state.timing.lease.times(2);
+        let timing = &self.hard.state.timing;
+        let request = if self.is_store(node) { timing.store_patience() } else { Span::ZERO };
+        let patience = timing.lease.max(request).times(2);
         self.waiting_order().is_some_and(|order| order.at.elapsed(now) >= patience)
             && self.owes_answer(node)
     }
