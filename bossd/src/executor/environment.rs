@@ -4,7 +4,7 @@
 use std::fs;
 use std::io;
 use std::os::unix::fs::DirBuilderExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use control::hooks::RunnerInUse;
@@ -119,6 +119,11 @@ impl Environment {
         let serving = if is_clean_up { None } else { Some(serving(&config)?) };
         if !is_clean_up {
             remembered::keep(&config.node.run_directory, &sources, &host_name);
+            // A shadow has run no clean-up.
+            let is_left = |it: &PathBuf| !config.node.shadow && *it != config.node.run_directory;
+            for left in remembered::earlier_run_directories(path).filter(is_left) {
+                remembered::forget_role(&left, path, &host_name);
+            }
             // The other cluster may be out of use, so this one starts.
             let clashes = Clashes::of(&config, &sources, &host_name);
             for clash in clashes.all() {

@@ -108,9 +108,7 @@ fn write(run_directory: &Path, kept: &SavedConfig) -> io::Result<()> {
 /// files and host name. If their disk does not answer, the run directory is the one that the
 /// environment names.
 pub(crate) fn kept(path: &Path, host_name: &str) -> Result<SavedConfig, ConfigError> {
-    // The present files may name another run directory.
-    let earlier = given_run_directory().into_iter().chain(config::usual_run_directory(path));
-    let mut has_acted = earlier.filter(|directory| may_be_active(directory));
+    let mut has_acted = earlier_run_directories(path).filter(|directory| may_be_active(directory));
     if let Some(kept) = has_acted.find_map(|directory| load(&directory, path, host_name)) {
         return Ok(kept);
     }
@@ -143,6 +141,20 @@ pub(crate) fn kept(path: &Path, host_name: &str) -> Result<SavedConfig, ConfigEr
 pub(crate) fn configuration(path: &Path) -> Result<Config, ConfigError> {
     let host_name = config::host_name().unwrap_or_default();
     kept(path, &host_name)?.parse()
+}
+
+/// Returns where a daemon may have run, although the present files name another run directory.
+pub(crate) fn earlier_run_directories(path: &Path) -> impl Iterator<Item = PathBuf> {
+    given_run_directory().into_iter().chain(config::usual_run_directory(path))
+}
+
+/// Removes the record of a role from a run directory that a daemon of these files has left, after its
+/// clean-up. It stays if the hooks were slow to hear of the end, and would mislead the next clean-up.
+pub(crate) fn forget_role(left: &Path, path: &Path, host_name: &str) {
+    if load(left, path, host_name).is_some() {
+        // The next start tries again.
+        let _ = Record::of_role(left).forget();
+    }
 }
 
 /// X5: returns whether an earlier run may have left something active under a configuration or a host
@@ -264,6 +276,18 @@ mod tests {
         assert_eq!(config.node.run_directory, in_use);
         assert!(config.control.socket.starts_with(&in_use));
         assert!(config.hooks.directory.ends_with("two"));
+    }
+
+    #[test]
+    fn only_the_role_of_a_daemon_of_the_same_files_is_forgotten() {
+        let home = tempfile::tempdir().expect("a directory");
+        let (path, run) = (files(home.path(), "one"), home.path().join("run"));
+        keep(&run, &config::read(&path).expect("it is there"), "alpha");
+        Record::of_role(&run).keep(&["7 green".to_owned()]).expect("writable");
+        forget_role(&run, &home.path().join("other.toml"), "alpha");
+        assert!(may_be_active(&run));
+        forget_role(&run, &path, "alpha");
+        assert!(!may_be_active(&run));
     }
 
     #[test]
