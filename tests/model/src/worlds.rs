@@ -375,8 +375,20 @@ fn changes_of_members(deep: bool) -> Vec<Setup> {
                 set_kind(0, Kind::Observer),
                 set_kind(1, Kind::Observer),
             ],
-            sometimes: &[Mark::Boss, Mark::M1Changes, Mark::M2Votes, Mark::L2Over],
+            sometimes: &[Mark::Boss, Mark::M1Changes, Mark::L2Over],
             ..world("world 9: two voters, one more, one less", 3, 2, if deep { 4 } else { 3 })
+        },
+        // M1: a member has just answered when the votes change, so it misses the list only by a loss.
+        Setup {
+            members: vec![Kind::Voter, Kind::Voter, Kind::Observer],
+            budget: Budget { orders: 2, cuts: 1 + more, losses: 1, ..Budget::default() },
+            orders: vec![
+                set_kind(2, Kind::Voter),
+                set_kind(0, Kind::Observer),
+                set_kind(1, Kind::Observer),
+            ],
+            sometimes: &[Mark::Boss, Mark::M1Changes, Mark::M2Votes],
+            ..world("world 9: two voters, one more, a list is lost", 3, 2, if deep { 4 } else { 3 })
         },
         Setup {
             members: vec![Kind::Voter, Kind::Voter, Kind::Observer],
