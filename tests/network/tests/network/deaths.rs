@@ -1,8 +1,9 @@
 //! Hosts that lose their power, and processes that die without anything on the host to report it.
 
+use bossctl::playground::processes;
 use harness::until;
 use network::{Firewall, Target};
-use nix::sys::signal::{Signal, kill};
+use nix::sys::signal::Signal;
 
 use crate::{in_phase, others, site};
 use control::model::Phase;
@@ -75,11 +76,7 @@ fn without_any_clean_up_two_hosts_have_the_address_until_the_next_start() {
     let before = site.boss();
     site.answered_by(before.index);
     // Both at once, as a remaining process would demote.
-    for signal in [Signal::SIGSTOP, Signal::SIGKILL] {
-        for pid in site.node(before.index).processes() {
-            kill(pid, signal).expect("it runs");
-        }
-    }
+    processes::kill(&site.node(before.index).dir);
     site.gone(before.index);
     let after = site.boss_after(&before);
     let double = until("the address on two hosts", || {

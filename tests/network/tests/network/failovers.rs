@@ -3,10 +3,11 @@
 
 use std::net::IpAddr;
 
+use bossctl::playground::processes;
 use control::interface::Switchover;
 use harness::{Acting, boot_ns, until};
 use network::{Firewall, SHARED, SHARED6, Service, Target, service_plan};
-use nix::sys::signal::{Signal, kill};
+use nix::sys::signal::Signal;
 
 use crate::{allowed, successor};
 
@@ -175,12 +176,8 @@ impl Failure {
 
 /// Kills all processes at once, so that none can demote, and then does what a service manager does.
 fn all_killed(service: &mut Service, host: usize) {
-    for signal in [Signal::SIGSTOP, Signal::SIGKILL] {
-        for pid in service.node(host).processes() {
-            // One of them may have ended by itself.
-            let _ = kill(pid, signal);
-        }
-    }
+    // The executor comes last, because its death wakes the stand-in.
+    processes::kill(&service.node(host).dir);
     service.gone(host);
     assert_eq!(has_addresses(service, host), [true; 2], "no process was left to remove them");
     assert!(service.clean_up(host).success());

@@ -4,11 +4,11 @@
 use std::fs;
 use std::net::{IpAddr, UdpSocket};
 
+use bossctl::playground::processes;
 use control::model::{Status, VirtualAddress};
 use harness::{Acting, boot_ns, until};
 use network::command::run;
 use network::{Options, SHARED, SHARED6, Service, Site, service_plan};
-use nix::sys::signal::{Signal, kill};
 
 use crate::{allowed, others, resign};
 
@@ -85,11 +85,7 @@ fn a_declaration_by_hand_removes_the_addresses_of_a_dead_bossd() {
     service.boss();
     // Stopped first, so that none of them cleans up after another.
     let all: Vec<_> = service.node(0).processes().into_iter().collect();
-    for signal in [Signal::SIGSTOP, Signal::SIGKILL] {
-        for pid in &all {
-            let _ = kill(*pid, signal);
-        }
-    }
+    processes::kill(&service.node(0).dir);
     service.ended(0, &all);
     let has_it = || service.lan().host(0).addresses().expect("ours").contains(&SHARED.into());
     assert!(has_it());
