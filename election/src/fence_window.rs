@@ -37,10 +37,12 @@ impl Node {
             Claim::Held(held) if self.has_released(held) => {
                 return FenceWindow::Closed("predecessor released");
             }
-            Claim::Held(held) => (
-                outlast(held.fence, held.rho_ppm, timing.margin),
-                "predecessor's fence window waited out",
-            ),
+            Claim::Held(held) => {
+                // The clocks are the same as at the claim. An operator who raises rho knows more about them.
+                let ignores = self.sabotage.is(Mutant::W2KeepsSmallRho);
+                let rho = if ignores { held.rho_ppm } else { held.rho_ppm.max(timing.rho_ppm) };
+                (outlast(held.fence, rho, timing.margin), "predecessor's fence window waited out")
+            }
             Claim::Unknown if self.hard.state.founding.is_some() => {
                 (timing.fence_wait(), "cluster founded anew, own fence window waited out")
             }

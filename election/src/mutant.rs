@@ -186,6 +186,8 @@ mutants! {
     PromiseShorterThanLease,
     /// D' < D: a successor waits for only half of the fence window.
     W2WaitsTooShort,
+    /// W2: the wait ignores a rho that was raised after the claim.
+    W2KeepsSmallRho,
     /// C2: the node's own vote counts before it is on disk.
     C2CountsOwnVoteEarly,
     /// R2: the claim keeps the spent epoch.

@@ -169,9 +169,7 @@ impl Stage {
             ("suspend", [time]) => world.sleep(host, span(time)?.as_nanos(), (false, true)),
             ("suspend", [time, "vm"]) => world.sleep(host, span(time)?.as_nanos(), (true, true)),
             ("drift", [rate]) => {
-                let rate = rate.trim_start_matches('+').trim_end_matches("ppm");
-                let rate = rate.parse().map_err(|_| "no rate".to_owned())?;
-                let now = world.cluster.now;
+                let (rate, now) = (ppm(rate)?, world.cluster.now);
                 world.cluster.hosts[host].clock.set_rates(now, (rate, rate));
             }
             ("disk", ["full"]) => world.cluster.hosts[host].own.disk_full = true,
@@ -367,6 +365,7 @@ impl Stage {
                 "heartbeat" => settings.timing.heartbeat = span(value)?,
                 "lease" => settings.timing.lease = span(value)?,
                 "fence" => settings.timing.fence = span(value)?,
+                "rho" => settings.timing.rho_ppm = ppm(value)?,
                 "failback" => settings.policy.failback = Failback::After(span(value)?),
                 "roles" => settings.policy.roles = super::roles::rules(value)?,
                 _ => {
@@ -377,6 +376,10 @@ impl Stage {
         }
         Ok(Command::Apply(Box::new(settings)))
     }
+}
+
+fn ppm<T: std::str::FromStr>(word: &str) -> Result<T, String> {
+    word.trim_end_matches("ppm").parse().map_err(|_| format!("no rate: {word}"))
 }
 
 fn outcome(word: &str) -> Result<Outcome, String> {

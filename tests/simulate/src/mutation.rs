@@ -31,8 +31,9 @@ const FOR_EVERY_RULE: u64 = 600;
 /// `no_ping_pong`, `demote_again`, `role_*` and `store_*` notice them. A boss that hands over before its
 /// first result breaks no property; `boss_without_result` notices that. Nor does one that demotes
 /// for a full disk (K2); `full_disk_spared` notices that mutant.
-const OUTSIDE: [Broken; 32] = [
+const OUTSIDE: [Broken; 33] = [
     Broken::Core(Mutant::V7BelievesForEver),
+    Broken::Core(Mutant::W2KeepsSmallRho),
     Broken::Core(Mutant::R1IgnoresUnpromised),
     Broken::Core(Mutant::M1ChangesUncommitted),
     Broken::Core(Mutant::M1KeepsOldLease),
