@@ -68,7 +68,7 @@ impl Watchdog {
         is_clean_up: bool,
         role: Option<(Moment, Span)>,
     ) {
-        let limit = FreezeLimit::of(now, machine, is_clean_up);
+        let limit = FreezeLimit::of(now, machine, is_clean_up, role);
         self.lifeline.set(now, limit.or_else(|| FreezeLimit::of_role(now, machine, role)));
     }
 

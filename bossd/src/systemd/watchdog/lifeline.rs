@@ -96,9 +96,17 @@ impl FreezeLimit {
     /// A process with a valid lease is never killed, however busy the machine is. The end of the
     /// lease wakes the loop, and only after that can the loop be late. During a demote, each turn
     /// postpones the kill. A clean-up is the purpose of such a kill, so it has until the end of D.
-    pub(super) fn of(now: Moment, machine: &Executor, is_clean_up: bool) -> Option<Self> {
+    ///
+    /// A role of the boss can have a shorter fence window than its claim (G4). The kill must suit both.
+    pub(super) fn of(
+        now: Moment,
+        machine: &Executor,
+        is_clean_up: bool,
+        role: Option<(Moment, Span)>,
+    ) -> Option<Self> {
         let permit = machine.permit().filter(|_| !machine.is_stuck())?;
-        let slack = HooksConfig::freeze_slack(permit.fence);
+        let fence = role.map_or(permit.fence, |(_, fence)| fence.min(permit.fence));
+        let slack = HooksConfig::freeze_slack(fence);
         let Some(limit) = machine.emergency_end() else {
             return Some(Self { end: permit.until.plus(slack), turn: None });
         };
@@ -149,7 +157,7 @@ mod tests {
         let nothing = Marker::Missing;
         let mut machine = Executor::start(at(0), nothing, None, FENCE, Span::ZERO, GRACEFUL);
         machine.handle_channel_opened();
-        assert_eq!(FreezeLimit::of(at(0), &machine, false), None, "nothing is in effect");
+        assert_eq!(FreezeLimit::of(at(0), &machine, false, None), None, "nothing is in effect");
         let permit = Permit { epoch: Epoch(7), until: at(1_000), fence: FENCE };
         machine.handle_permit(at(600), permit);
         machine.handle_promoted(at(610), true);
@@ -161,10 +169,10 @@ mod tests {
         let mut machine = acting();
         let slack = HooksConfig::freeze_slack(FENCE);
         let limit = FreezeLimit { end: at(1_000).plus(slack), turn: None };
-        assert_eq!(FreezeLimit::of(at(620), &machine, false), Some(limit));
+        assert_eq!(FreezeLimit::of(at(620), &machine, false, None), Some(limit));
         machine.handle_extend(at(700), Epoch(7), at(1_100));
         let limit = FreezeLimit { end: at(1_100).plus(slack), turn: None };
-        assert_eq!(FreezeLimit::of(at(700), &machine, false), Some(limit));
+        assert_eq!(FreezeLimit::of(at(700), &machine, false, None), Some(limit));
     }
 
     #[test]
@@ -174,10 +182,10 @@ mod tests {
         machine.handle_timeout(at(1_000));
         let turn = Some(at(1_003).plus(slack.part(TURNS)));
         let limit = |end: Moment| Some(FreezeLimit { end: end.plus(slack), turn });
-        assert_eq!(FreezeLimit::of(at(1_003), &machine, false), limit(at(1_003)));
-        assert_eq!(FreezeLimit::of(at(1_003), &machine, true), limit(at(1_800)));
+        assert_eq!(FreezeLimit::of(at(1_003), &machine, false, None), limit(at(1_003)));
+        assert_eq!(FreezeLimit::of(at(1_003), &machine, true, None), limit(at(1_800)));
         machine.handle_demoted(at(1_010), true);
-        assert_eq!(FreezeLimit::of(at(1_010), &machine, false), None);
+        assert_eq!(FreezeLimit::of(at(1_010), &machine, false, None), None);
     }
 
     #[test]
@@ -196,13 +204,23 @@ mod tests {
     }
 
     #[test]
+    fn a_frozen_boss_is_killed_in_time_for_the_shorter_of_its_two_fence_windows() {
+        let end = |fence| {
+            let role = Some((at(1_060), fence));
+            FreezeLimit::of(at(620), &acting(), false, role).expect("it acts").end
+        };
+        assert_eq!(end(Span::from_millis(100)), at(1_025));
+        assert_eq!(end(FENCE.times(2)), at(1_200));
+    }
+
+    #[test]
     fn a_process_whose_demote_failed_has_no_freeze_limit() {
         let mut machine = acting();
         machine.handle_timeout(at(1_000));
         machine.handle_demoted(at(1_760), false);
         machine.handle_escalated(at(1_760), false);
         assert!(machine.is_stuck());
-        assert_eq!(FreezeLimit::of(at(1_770), &machine, false), None);
+        assert_eq!(FreezeLimit::of(at(1_770), &machine, false, None), None);
     }
 
     /// Runs this test again in another process, which stops itself.
