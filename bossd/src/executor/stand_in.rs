@@ -41,6 +41,8 @@ use crate::{journal, memory, parent, sysexits, systemd};
 pub(super) struct StandIn {
     /// `None` while no stand-in runs.
     running: Arc<Mutex<Option<RunningStandIn>>>,
+    /// What the last urgent demote has told, for a stand-in that starts during it.
+    told: Arc<Mutex<Option<FenceEnd>>>,
     /// A stand-in was started. From then on, each one that ends is replaced.
     is_wanted: Arc<AtomicBool>,
     launcher: Arc<Launcher>,
@@ -77,7 +79,12 @@ impl StandIn {
             spared: spared.clone(),
             starter: starter.clone(),
         };
-        Self { running: Arc::default(), is_wanted: Arc::default(), launcher: Arc::new(launcher) }
+        Self {
+            running: Arc::default(),
+            told: Arc::default(),
+            is_wanted: Arc::default(),
+            launcher: Arc::new(launcher),
+        }
     }
 
     /// Starts the stand-in, unless it was started before. The receiver tells when it runs.
@@ -92,11 +99,17 @@ impl StandIn {
 
     /// Tells the stand-in when the urgent demote of `epoch` must be over.
     pub(super) fn tell_fence_end(&self, epoch: Epoch, end: Moment) {
+        *self.told.lock().unwrap_or_else(PoisonError::into_inner) = Some(FenceEnd { epoch, end });
+        self.send_fence_end();
+    }
+
+    fn send_fence_end(&self) {
         let running = self.running.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(pipe) = running.as_ref().and_then(|running| running.child.stdin.as_ref())
+        if let Some(told) = *self.told.lock().unwrap_or_else(PoisonError::into_inner)
+            && let Some(pipe) = running.as_ref().and_then(|running| running.child.stdin.as_ref())
             && never_wait(pipe).is_ok()
         {
-            FenceEnd { epoch, end }.send(pipe);
+            told.send(pipe);
         }
     }
 
@@ -122,10 +135,11 @@ impl StandIn {
     }
 
     fn begin(&self) -> oneshot::Receiver<()> {
-        let (running, launcher) = (self.running.clone(), self.launcher.clone());
+        let handle = self.clone();
         self.launcher.starter.run(move || {
-            let begun = launcher.begin().inspect_err(cannot_start).ok();
-            *running.lock().unwrap_or_else(PoisonError::into_inner) = begun;
+            let begun = handle.launcher.begin().inspect_err(cannot_start).ok();
+            *handle.running.lock().unwrap_or_else(PoisonError::into_inner) = begun;
+            handle.send_fence_end();
         })
     }
 }

@@ -229,7 +229,9 @@ impl Daemon {
         let NewFiles { anew, config, changes: _, notes: _ } = found;
         let config = Rc::new(config);
         let before = &self.environment.config.hooks;
-        let escalates_otherwise = config.hooks.on_fence_failure != before.on_fence_failure;
+        // X2: an urgent demote keeps the escalation with which it began.
+        let escalates_otherwise = config.hooks.on_fence_failure != before.on_fence_failure
+            && self.machine.borrow().emergency_end().is_none();
         logging::set_level(config.log.level);
         let (escalation, graceful) = (config.hooks.escalation_budget(), config.hooks.timeout);
         self.machine.borrow_mut().set_budgets(escalation, graceful);

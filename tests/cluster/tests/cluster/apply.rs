@@ -10,7 +10,7 @@ use control::model::Status;
 use harness::{Bed, bossctl};
 
 use crate::reloading::reload;
-use crate::steps::{all_say, quick, stop_all};
+use crate::steps::{all_say, escalate_with, quick, stop_all};
 
 /// The output and exit status of bossctl.
 struct Said {
@@ -146,14 +146,10 @@ fn a_boss_takes_no_escalation_that_is_too_long_for_the_fence_window_of_its_promo
     let file = changed(&bed, &[("fence-window = \"400ms\"", "fence-window = \"5s\"")]);
     assert_eq!(apply(&bed, boss.index, &[file.to_str().expect("UTF-8")]).status, Some(0));
     all_say(&mut bed, "the new fence window", |status| status.timing.fence_ms == 5_000);
-    // [hooks] is the last section of the file.
-    let lines = "on-fence-failure = \"command\"\nescalation-command = [\"/bin/true\"]\n\
-                 escalation-timeout = \"2s\"\n";
     let other = (boss.index + 1) % 3;
-    for node in [bed.node(boss.index), bed.node(other)] {
-        fs::copy(&file, node.config()).expect("copied");
-        let own = node.dir.join("node.toml");
-        fs::write(&own, fs::read_to_string(&own).expect("read") + lines).expect("written");
+    for index in [boss.index, other] {
+        fs::copy(&file, bed.node(index).config()).expect("copied");
+        escalate_with(&bed, index, &["/bin/true"], "2s");
     }
     assert!(reload(&bed, other).taken);
     let refused = reload(&bed, boss.index);

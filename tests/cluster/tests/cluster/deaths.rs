@@ -9,7 +9,6 @@ use harness::{Acting, Bed, Seen, acting, boot_ns, until};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use crate::hooks_under_fire::{does, jobs, wrote};
 use crate::{three, with_script};
 
 /// A promote hook that reports that it runs, and waits for a file. If it is not killed, it writes
@@ -218,34 +217,6 @@ fn both_processes_of_the_boss_killed_at_once_are_cleaned_up_after_by_the_stand_i
     bed.gone(before.index);
     let after = bed.boss_after(&before);
     bed.judge(Some(&after));
-}
-
-#[test]
-fn the_stand_in_keeps_to_the_fence_window_of_the_demote_during_which_the_executor_died() {
-    let mut plan = jobs();
-    "profile = \"lan\"\nfence-window = \"6s\"".clone_into(&mut plan.timing);
-    plan.members[0].priority = 200;
-    let mut bed = Bed::prepare(&plan);
-    // [hooks] is the last section of the file.
-    let file = bed.node(0).dir.join("node.toml");
-    let lines = "on-fence-failure = \"command\"\nescalation-command = [\"/bin/true\"]\n\
-                 escalation-timeout = \"500ms\"\n";
-    fs::write(&file, fs::read_to_string(&file).expect("ours") + lines).expect("ours");
-    bed.start_all().expect("started");
-    bed.make_boss(0);
-    // The first call hangs until it is killed. The executor dies during the second one.
-    let executor = bed.node(0).executor().expect("it runs");
-    let demote = format!(
-        "echo $BOSS_DEADLINE_MS >>\"$d/limits\"\ncase $(wc -l <\"$d/limits\") in\n\
-         1) sleep 60;;\n2) kill -KILL {executor}; sleep 60;;\nesac\n"
-    );
-    does(&bed, 0, "demote", &demote);
-    bed.set_isolated(0, true);
-    let limits = until("the demote of the stand-in", || {
-        let limits = wrote(&bed, 0, "limits").into_iter().map(|ms| ms.parse().expect("a number"));
-        <[u64; 3]>::try_from(limits.collect::<Vec<_>>()).ok()
-    });
-    assert!(limits[2] <= limits[1], "the time of the hooks has grown: {limits:?} ms");
 }
 
 #[test]

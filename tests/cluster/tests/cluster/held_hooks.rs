@@ -8,7 +8,7 @@ use harness::{Bed, until};
 use crate::bad_disk::FreezingDisk;
 use crate::demote_again::{by_hand, stuck};
 use crate::hooks_under_fire::{does, jobs, wrote};
-use crate::steps::with_long_window;
+use crate::steps::{escalate_with, with_long_window};
 use crate::with_script;
 
 /// The directory stands for a mount. Only alpha has the disk for it.
@@ -37,14 +37,6 @@ fn with_hanging_disk(test: &str) -> Option<(Bed, FreezingDisk)> {
     Some((bed, disk))
 }
 
-fn with_escalation(bed: &Bed) {
-    // [hooks] is the last section of the file.
-    let file = bed.node(0).dir.join("node.toml");
-    let lines = "on-fence-failure = \"command\"\nescalation-command = [\"/bin/true\"]\n\
-                 escalation-timeout = \"1s\"\n";
-    fs::write(&file, fs::read_to_string(&file).expect("ours") + lines).expect("ours");
-}
-
 #[test]
 fn a_promote_hook_that_acts_and_ends_during_the_demote_is_demoted_again() {
     let test = "a_promote_hook_that_acts_and_ends_during_the_demote";
@@ -66,7 +58,7 @@ fn a_promote_hook_that_acts_and_ends_during_the_demote_is_demoted_again() {
 fn an_escalation_does_not_end_the_retries_while_a_promote_hook_is_held() {
     let test = "an_escalation_does_not_end_the_retries";
     let Some((mut bed, disk)) = with_hanging_disk(test) else { return };
-    with_escalation(&bed);
+    escalate_with(&bed, 0, &["/bin/true"], "1s");
     bed.start_all().expect("started");
     bed.offer_job(0, "held");
     let told = bed.logged(0, "in place of the demote hooks");
@@ -103,7 +95,7 @@ fn an_escalation_takes_the_place_of_a_demote_hook_that_is_held() {
     let test = "an_escalation_takes_the_place_of_a_demote_hook";
     let Some((mut bed, disk)) = with_hanging_disk(test) else { return };
     disk.set_frozen(false);
-    with_escalation(&bed);
+    escalate_with(&bed, 0, &["/bin/true"], "1s");
     bed.start_all().expect("started");
     bed.make_boss(0);
     disk.set_frozen(true);

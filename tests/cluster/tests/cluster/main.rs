@@ -69,6 +69,7 @@ mod scores;
 mod shadow;
 mod signals;
 mod slow_demote;
+mod stand_in_escalates;
 mod state;
 mod state_directory;
 mod steps;

@@ -21,9 +21,7 @@ use nix::sys::signal::{Signal, kill};
 use nix::sys::stat::Mode;
 use nix::unistd::mkfifo;
 
-use crate::hooks_under_fire::{does, jobs};
 use crate::keepalived::write_script;
-use crate::steps::with_long_window;
 use crate::{three, with_script};
 
 /// Reloads the files of a node, and returns the result.
@@ -265,28 +263,6 @@ fn a_boss_that_is_killed_after_a_reload_is_cleaned_up_by_the_scripts_that_it_was
     until("the script is told that it is over", || told().ends_with("BACKUP\n").then_some(()));
     let after = bed.boss_after(&boss);
     bed.judge(Some(&after));
-}
-
-#[test]
-fn the_stand_in_escalates_as_a_reload_has_told_the_boss() {
-    let mut bed = Bed::start(&with_long_window(jobs()));
-    let boss = bed.boss();
-    let (file, escalated) = (node_toml(&bed, boss.index), bed.dir().join("escalated"));
-    // [hooks] is the last section of the file.
-    let lines = format!(
-        "on-fence-failure = \"command\"\nescalation-command = [\"/bin/touch\", \"{}\"]\n\
-         escalation-timeout = \"1s\"\n",
-        escalated.display()
-    );
-    fs::write(&file, fs::read_to_string(&file).expect("read") + &lines).expect("written");
-    assert!(reload(&bed, boss.index).taken);
-    let saved = bed.node(boss.index).dir.join("run/configuration");
-    until("the saved escalation", || {
-        fs::read_to_string(&saved).ok().filter(|text| text.contains("/bin/touch"))
-    });
-    does(&bed, boss.index, "demote", "exit 1\n");
-    kill(bed.node(boss.index).executor().expect("it runs"), Signal::SIGKILL).expect("killed");
-    until("the escalation", || escalated.exists().then_some(()));
 }
 
 #[test]

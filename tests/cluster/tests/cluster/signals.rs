@@ -18,19 +18,22 @@ fn catches(pid: Pid, signal: Signal) -> bool {
     caught.is_some_and(|mask| mask & (1 << (signal as i32 - 1)) != 0)
 }
 
+/// Returns the stand-in of a node, once it waits for the end of its executor.
+pub(crate) fn waiting_stand_in(bed: &Bed, index: usize) -> Option<Pid> {
+    let waits = |pid: &Pid| {
+        let wait = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
+        catches(*pid, Signal::SIGCONT) && wait.contains(") S ")
+    };
+    with_option(bed, index, "--stand-in").filter(waits)
+}
+
 /// If a process ends, the kernel may send SIGHUP to its stopped children in other process groups. That
 /// depends on which process adopts them, so this test sends it as well.
 #[test]
 fn the_stand_in_demotes_although_it_was_stopped_together_with_its_executor() {
     let mut bed = Bed::start(&three());
     let boss = bed.boss();
-    let stand_in = until("a stand-in that waits", || {
-        let waits = |pid: &Pid| {
-            let wait = fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
-            catches(*pid, Signal::SIGCONT) && wait.contains(") S ")
-        };
-        with_option(&bed, boss.index, "--stand-in").filter(waits)
-    });
+    let stand_in = until("a stand-in that waits", || waiting_stand_in(&bed, boss.index));
     let executor = bed.node(boss.index).executor().expect("it runs");
     let elector = bed.elector_of(boss.index);
     bed.node_mut(boss.index).set_frozen(true);

@@ -1,6 +1,7 @@
 //! Common steps of these tests: a cluster with a short fence window, stops and restarts of all
 //! nodes, and waits for what all of them report.
 
+use std::fmt::Debug;
 use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
 use std::{fs, io};
@@ -25,6 +26,19 @@ pub(crate) fn quick(names: &[&str]) -> Plan {
 /// Gives the plan a fence window in which a busy machine can start several processes.
 pub(crate) fn with_long_window(plan: Plan) -> Plan {
     Plan { timing: "profile = \"lan\"\nfence-window = \"3s\"".to_owned(), ..plan }
+}
+
+/// Writes into the file of a node that it escalates with this command, instead of an earlier one.
+pub(crate) fn escalate_with(bed: &Bed, index: usize, command: &[impl Debug], timeout: &str) {
+    let file = bed.node(index).dir.join("node.toml");
+    let text = fs::read_to_string(&file).expect("ours");
+    // [hooks] is the last section of the file.
+    let before = text.split_once("on-fence-failure").map_or(&*text, |(before, _)| before);
+    let text = format!(
+        "{before}on-fence-failure = \"command\"\nescalation-command = {command:?}\n\
+         escalation-timeout = \"{timeout}\"\n"
+    );
+    fs::write(&file, text).expect("ours");
 }
 
 /// Waits until a boss that has lost its lease has demoted. A busy machine can pause its executor for

@@ -2,8 +2,7 @@
 //! them: a disconnected boss must demote in time, and a server whose hooks cannot be read must make
 //! way for another one.
 
-use std::fs::{self, OpenOptions, Permissions};
-use std::io::Write;
+use std::fs::{self, Permissions};
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::Path;
 use std::process::Command;
@@ -16,7 +15,7 @@ use nix::sys::stat::Mode;
 use nix::unistd::mkfifo;
 
 use crate::bad_disk::FreezingDisk;
-use crate::steps::restart;
+use crate::steps::{escalate_with, restart};
 use crate::three;
 
 /// The executor's log message after its loop had to wait.
@@ -184,14 +183,7 @@ fn an_escalation_does_not_wait_for_a_disk_that_hangs() {
     let isolate = bed.node(0).dir.join("isolate");
     fs::write(&isolate, "#!/bin/sh\n: >\"$0d\"\n").expect("ours");
     fs::set_permissions(&isolate, Permissions::from_mode(0o755)).expect("ours");
-    // [hooks] is the last section of the file.
-    let file = OpenOptions::new().append(true).open(bed.node(0).dir.join("node.toml"));
-    let lines = format!(
-        "on-fence-failure = \"command\"\nescalation-command = [\"{}\"]\n\
-         escalation-timeout = \"300ms\"\n",
-        isolate.display()
-    );
-    file.and_then(|mut file| file.write_all(lines.as_bytes())).expect("appended");
+    escalate_with(&bed, 0, &[&isolate], "300ms");
     bed.start_all().expect("started");
     let boss = bed.make_boss(0);
     disk.set_stalled(true);

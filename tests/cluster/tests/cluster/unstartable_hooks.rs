@@ -1,13 +1,13 @@
 //! Hooks that cannot start, and files in the hooks' directory that are not hooks.
 
-use std::fs::{self, OpenOptions, Permissions};
-use std::io::Write;
+use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
 
 use control::hooks::Hooks;
 use harness::{Bed, Seen, until};
 
 use crate::state_directory::Mounted;
+use crate::steps::escalate_with;
 use crate::{three, with_script};
 
 /// Prepares three nodes with this hook, with an escalation that would run after a failed demote.
@@ -17,14 +17,7 @@ fn prepare(hook: &str) -> Bed {
     fs::write(&isolate, "#!/bin/sh\necho \"$BOSS_NODE\" >>\"${0%/*}/isolated\"\n").expect("ours");
     fs::set_permissions(&isolate, Permissions::from_mode(0o755)).expect("ours");
     for index in 0..bed.size() {
-        // [hooks] is the last section of the file.
-        let file = OpenOptions::new().append(true).open(bed.node(index).dir.join("node.toml"));
-        let lines = format!(
-            "on-fence-failure = \"command\"\nescalation-command = [\"{}\"]\n\
-             escalation-timeout = \"100ms\"\n",
-            isolate.display()
-        );
-        file.and_then(|mut file| file.write_all(lines.as_bytes())).expect("appended");
+        escalate_with(&bed, index, &[&isolate], "100ms");
     }
     bed
 }
