@@ -18,9 +18,9 @@ impl Authorities {
     /// Leaves out what it cannot read: the lists of systems have certificates that rustls does not know.
     pub fn from_pem(pem: &[u8]) -> Self {
         let mut list = RootCertStore::empty();
-        // Some editors begin a file with a byte-order mark.
-        let pem = pem.strip_prefix(b"\xef\xbb\xbf").unwrap_or(pem);
-        list.add_parsable_certificates(CertificateDer::pem_slice_iter(pem).flatten());
+        // A file may begin with a byte-order mark or lack its last line end, and `cat` joins such files.
+        let pem = String::from_utf8_lossy(pem).replace("-----BEGIN ", "\n-----BEGIN ");
+        list.add_parsable_certificates(CertificateDer::pem_slice_iter(pem.as_bytes()).flatten());
         Self(Arc::new(list))
     }
 
@@ -115,5 +115,13 @@ mod tests {
         let edited = format!("\u{feff}{text}# our own\n").replace('\n', "\r\n");
         assert_eq!(Authorities::from_pem(edited.as_bytes()), list);
         assert_ne!(Authorities::from_pem(certificate(None).as_bytes()), list);
+    }
+
+    #[test]
+    fn files_that_were_joined_keep_all_their_authorities() {
+        let (old, new) = (certificate(None), certificate(None));
+        for joined in [format!("{old}\u{feff}{new}"), format!("{}{new}", old.trim_end())] {
+            assert_eq!(Authorities::from_pem(joined.as_bytes()).0.len(), 2, "{joined}");
+        }
     }
 }

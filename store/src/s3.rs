@@ -123,7 +123,7 @@ fn is_hex(text: &str, digits: usize) -> bool {
 
 /// The region in a name like `s3.eu-central-1.amazonaws.com`, also for FIPS or a private endpoint.
 fn region_in(name: &str) -> Option<&str> {
-    let (labels, _) = name.rsplit_once(".amazonaws.com")?;
+    let (labels, _) = name.rsplit_once(".amazonaws.")?;
     let mut labels = labels.rsplit('.').filter(|label| !matches!(*label, "vpce" | "dualstack"));
     let region = labels.next().filter(|region| !region.starts_with("s3"))?;
     matches!(labels.next()?, "s3" | "s3-fips").then_some(region)

@@ -204,9 +204,10 @@ fn unreadable(path: &Path, key: &str) -> impl FnOnce(io::Error) -> String {
 }
 
 /// Where Debian, Fedora and SUSE have the authorities that programs trust.
-const BUNDLES: [&str; 3] = [
+const BUNDLES: [&str; 4] = [
     "/etc/ssl/certs/ca-certificates.crt",
     "/etc/pki/tls/certs/ca-bundle.crt",
+    "/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem",
     "/etc/ssl/ca-bundle.pem",
 ];
 /// Twice as much as the usual list. One frame to the elector has room for it.

@@ -56,6 +56,7 @@ fn the_region_is_in_the_names_of_amazon() {
     assert_eq!(region_in("s3.cn-north-1.amazonaws.com.cn"), Some("cn-north-1"));
     assert_eq!(region_in("s3-fips.us-east-2.amazonaws.com"), Some("us-east-2"));
     assert_eq!(region_in("bucket.vpce-1a.s3.eu-west-1.vpce.amazonaws.com"), Some("eu-west-1"));
+    assert_eq!(region_in("s3.eusc-de-east-1.amazonaws.eu"), Some("eusc-de-east-1"));
     assert_eq!(region_in("s3.amazonaws.com"), None);
     assert_eq!(region_in("minio-1.eu-west-1.elb.amazonaws.com"), None);
     assert_eq!(region_in("store.example"), None);
