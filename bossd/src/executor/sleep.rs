@@ -14,12 +14,14 @@ use tracing::{debug, info};
 use crate::clock;
 use crate::local_task::spawn_local;
 use crate::systemd::bus::{Bus, BusError, within};
-use crate::systemd::sleep::{SleepWatch, delay};
+use crate::systemd::sleep::{SleepWatch, delay, is_under_way};
 
 /// logind may have to be started before it answers.
 const PATIENCE: Span = Span::from_secs(10);
 /// The pause before the next try to reach logind.
 const AGAIN: Span = Span::from_secs(60);
+/// During a suspend, logind is asked so often whether it has ended.
+const BETWEEN_QUESTIONS: Span = Span::from_secs(5);
 const LOGIND: &str = "logind";
 
 /// A signal from logind.
@@ -148,7 +150,15 @@ async fn listen(
     let take = || within(LOGIND, "asking it to wait", PATIENCE, delay(connection));
     *lock.borrow_mut() = Some(take().await?);
     debug!("a suspend of this host waits until the boss has handed over");
-    while let Some(sleeps) = watch.next().await {
+    let mut sleeps = false;
+    loop {
+        let next = tokio::select! {
+            biased;
+            next = watch.next() => next,
+            () = forgotten(connection), if sleeps => Some(false),
+        };
+        let Some(next) = next else { break };
+        sleeps = next;
         if sleeps {
             let _ = sender.send(SleepSignal::Suspending);
         } else {
@@ -159,6 +169,17 @@ async fn listen(
     let error =
         zbus::Error::InputOutput(std::sync::Arc::new(std::io::ErrorKind::ConnectionAborted.into()));
     Err(BusError::Failed { callee: LOGIND, what: "listening", error })
+}
+
+/// Returns when logind knows of no suspend. After a restart it sends no signal at the end of one.
+async fn forgotten(connection: &zbus::Connection) {
+    loop {
+        let _ = clock::pause(BETWEEN_QUESTIONS).await;
+        let answer = within(LOGIND, "asking it", PATIENCE, is_under_way(connection)).await;
+        if matches!(answer, Ok(false)) {
+            return;
+        }
+    }
 }
 
 #[cfg(test)]

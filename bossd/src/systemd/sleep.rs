@@ -11,6 +11,7 @@ use zbus::{Connection, MatchRule, MessageStream};
 const LOGIND: &str = "org.freedesktop.login1";
 const AT: &str = "/org/freedesktop/login1";
 const MANAGER: &str = "org.freedesktop.login1.Manager";
+const PROPERTIES: &str = "org.freedesktop.DBus.Properties";
 
 /// Delays every sleep until the returned lock is dropped, but at most for InhibitDelayMaxSec= of
 /// logind.conf.
@@ -19,6 +20,13 @@ pub async fn delay(bus: &Connection) -> zbus::Result<OwnedFd> {
     let body = ("sleep", "bossd", why, "delay");
     let answer = bus.call_method(Some(LOGIND), AT, Some(MANAGER), "Inhibit", &body).await?;
     Ok(answer.body().deserialize::<zvariant::OwnedFd>()?.into())
+}
+
+/// Returns whether logind knows of a sleep that it has announced and that has not ended.
+pub async fn is_under_way(bus: &Connection) -> zbus::Result<bool> {
+    let body = (MANAGER, "PreparingForSleep");
+    let answer = bus.call_method(Some(LOGIND), AT, Some(PROPERTIES), "Get", &body).await?;
+    Ok(answer.body().deserialize::<zvariant::OwnedValue>()?.try_into()?)
 }
 
 /// Receives the signals.

@@ -4,7 +4,7 @@
 
 use std::fs;
 
-use harness::{Acting, until};
+use harness::until;
 use systemd::Site;
 
 use crate::phases::{HELD, IN, hold};
@@ -49,7 +49,7 @@ fn a_boss_whose_host_is_about_to_sleep_hands_over_first_and_takes_part_again_whe
         assert_eq!(may.trim(), "s \"yes\"");
     });
     let first = site.start_all();
-    waits(&site, &first);
+    waits(&site, first.index);
 
     let machine = site.machine(first.index);
     machine.done(&format!(": >{HELD}-demote; systemctl suspend"));
@@ -73,7 +73,7 @@ fn a_boss_whose_host_is_about_to_sleep_hands_over_first_and_takes_part_again_whe
 
     machine.done("rm /run/asleep");
     // bossd has asked logind to wait the next time too, and may become boss.
-    waits(&site, &first);
+    waits(&site, first.index);
     site.agree_on(&second);
     // A node that handed over is held off for a while. The boss learns that the node is awake only
     // from the node itself.
@@ -91,14 +91,16 @@ fn a_boss_whose_host_is_about_to_sleep_hands_over_first_and_takes_part_again_whe
     let machine = site.machine(other);
     machine.done("systemctl suspend");
     until("a follower sleeps", || machine.path("/run/asleep").exists().then_some(()));
-    machine.done("rm /run/asleep");
+    // The next logind knows of no suspend, so it sends no signal at its end.
+    machine.done("systemctl restart systemd-logind; rm /run/asleep");
+    waits(&site, other);
     site.agree_on(&third);
     site.judge(Some(&third));
 }
 
 /// Checks that logind waits for bossd.
-fn waits(site: &Site, boss: &Acting) {
-    let machine = site.machine(boss.index);
+fn waits(site: &Site, host: usize) {
+    let machine = site.machine(host);
     until("logind waits for bossd", || {
         let listed = machine.done("systemd-inhibit --list --no-pager");
         let line = listed.lines().find(|line| line.starts_with("bossd "));
