@@ -4,7 +4,7 @@
 mod facts;
 
 use super::directory::{Hook, HookKind};
-pub use facts::{HookContext, HookState, PATH, RUN_DIRECTORY};
+pub use facts::{EVENT, HookContext, HookState, PATH, RUN_DIRECTORY};
 use facts::{document, environment};
 
 /// The event that hooks are called for.

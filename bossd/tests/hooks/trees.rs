@@ -129,6 +129,41 @@ fn processes_that_a_promote_left_running_end_with_the_demote() {
     });
 }
 
+/// A promote hook that leaves a process which starts `job` in a new session when the demote has begun. The
+/// demote hook waits for that, and `then` does more.
+fn starts_late(job: &str, then: &str) -> String {
+    let job = format!("{job} /bin/sh -c 'trap \"\" TERM; echo $$ >>@/pids; exec sleep 60'");
+    format!(
+        "if [ \"$1\" = promote ]; then\n\
+         {{ until [ -e @/go ]; do sleep 0.01; done; setsid {job} & wait; }} >/dev/null 2>&1 &\n\
+         echo $! >@/starter\n\
+         else : >@/go; until [ -s @/pids ]; do sleep 0.01; done; {then}\nfi"
+    )
+}
+
+async fn nothing_outlives_the_demote(hook: &str) {
+    let bench = Bench::new();
+    bench.hook("10-a", hook);
+    assert_eq!(bench.promote(LONG).await.result, PromoteResult::Ok);
+    assert!(bench.demote(LONG, false).await.all_ok());
+    let outlives: Vec<_> = bench.pids().into_iter().map(lives).collect();
+    assert!(kill_leftovers(&bench.spared).await.is_empty());
+    assert_eq!(outlives, [false]);
+}
+
+#[test]
+fn a_process_that_starts_during_the_demote_is_killed_although_its_parent_ends_first() {
+    let name = "a_process_that_starts_during_the_demote_is_killed_although_its_parent_ends_first";
+    alone(name, nothing_outlives_the_demote(&starts_late("env -u BOSS_EVENT", ":")));
+}
+
+#[test]
+fn a_process_of_the_promote_is_killed_although_the_demote_hook_has_ended_its_parent() {
+    let name = "a_process_of_the_promote_is_killed_although_the_demote_hook_has_ended_its_parent";
+    let ends = "p=$(cat @/starter); kill $p; while grep -qs ') [^Z]' /proc/$p/stat; do :; done";
+    alone(name, nothing_outlives_the_demote(&starts_late("", ends)));
+}
+
 #[test]
 fn background_processes_of_a_hook_may_finish_a_short_task_and_are_then_killed() {
     alone("background_processes_of_a_hook_may_finish_a_short_task_and_are_then_killed", async {

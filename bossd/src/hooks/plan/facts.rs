@@ -108,7 +108,7 @@ pub(super) fn environment(event: HookEvent, facts: &HookContext) -> Vec<(&'stati
     let flag = |value: bool| if value { "1".to_owned() } else { String::new() };
     vec![
         ("PATH", PATH.to_owned()),
-        ("BOSS_EVENT", event.as_str().to_owned()),
+        (EVENT, event.as_str().to_owned()),
         ("BOSS_CLUSTER", one_line(cluster)),
         ("BOSS_NODE", one_line(node)),
         ("BOSS_STATE", state.as_str().to_owned()),
@@ -160,6 +160,8 @@ fn one_line(value: &str) -> String {
     line
 }
 
+/// This variable has the event of a call.
+pub const EVENT: &str = "BOSS_EVENT";
 /// This variable identifies the processes that hooks of an instance have started.
 pub const RUN_DIRECTORY: &str = "BOSS_RUN_DIRECTORY";
 

@@ -14,6 +14,8 @@ use super::{
     Process, ProcessTree, Spared, adopted, kill_repeatedly, pause_or_yield, reap_adopted, signal,
 };
 use crate::clock;
+use crate::executor::environs::Environs;
+use crate::hooks::plan::{EVENT, HookEvent};
 use crate::journal;
 
 /// The work of the present boss, or of the last one until it has demoted.
@@ -52,6 +54,11 @@ impl Family {
         Self { processes, groups }
     }
 
+    fn add(&mut self, other: &Self) {
+        self.processes.extend(&other.processes);
+        self.groups.extend(&other.groups);
+    }
+
     fn has(&self, process: &Process) -> bool {
         self.processes.contains(process) || self.groups.contains(&process.group)
     }
@@ -88,16 +95,22 @@ impl BossWork {
     /// [`super::UNTIL_KILL`] to handle SIGTERM. Returns those that have survived SIGKILL.
     pub async fn end(&self, transition: &str, cut: impl Future) -> Vec<i32> {
         let WorkStage::Demoting { others, work } = self.stage.take() else { return Vec::new() };
+        let work = RefCell::new(work);
         let orphans = |tree: &ProcessTree| {
             let mut found = adopted(tree, &self.spared);
-            found.retain(|process| work.has(process) && !others.has(process));
+            found.retain(|process| work.borrow().has(process) && !others.has(process));
             found
         };
+        // What was found once stays part of the work, also after the end of its parent.
         let living = || {
             let tree = ProcessTree::look();
-            let known = work.processes.iter().copied().filter(Process::still_lives);
-            Family::of(&tree, known.chain(orphans(&tree))).processes
+            let mut known = orphans(&tree);
+            known.extend(work.borrow().processes.iter().copied().filter(Process::still_lives));
+            let found = Family::of(&tree, known);
+            work.borrow_mut().add(&found);
+            found.processes
         };
+        self.add_late_orphans(&work, &others).await;
         let found = living();
         if !found.is_empty() {
             warn!(
@@ -120,10 +133,27 @@ impl BossWork {
                 _ = cut => {}
                 () = politely => {}
             }
+            self.add_late_orphans(&work, &others).await;
         }
         let left = kill_repeatedly(living(), None, orphans).await;
         reap_adopted(&self.spared);
         left
+    }
+
+    /// Adds the orphans that the work has started in other process groups since the demote began. Only
+    /// their environment tells them from those of a demote hook.
+    async fn add_late_orphans(&self, work: &RefCell<Family>, others: &Family) {
+        let tree = ProcessTree::look();
+        let mut unknown = adopted(&tree, &self.spared);
+        unknown.retain(|process| !work.borrow().has(process) && !others.has(process));
+        let mut pids: Vec<_> = unknown.iter().map(|process| process.pid).collect();
+        for event in [HookEvent::Promote, HookEvent::Reassert] {
+            let mut environs = Environs::of(EVENT, event.as_str()).in_a_hurry();
+            let found = environs.search(pids.clone()).await.having;
+            pids.retain(|pid| !environs.held().contains(pid));
+            let found = unknown.iter().copied().filter(|process| found.contains(&process.pid));
+            work.borrow_mut().add(&Family::of(&tree, found));
+        }
     }
 }
 

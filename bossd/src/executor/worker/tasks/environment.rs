@@ -6,12 +6,11 @@ use crate::executor::worker::OF_ROLE;
 use crate::executor::worker::messages::OwnRole;
 use crate::executor::worker::program::{OF_TASKS, WorkerProgram};
 use crate::hooks::directory::Hook;
-use crate::hooks::plan::{HookContext, HookEvent, HookState, RUN_DIRECTORY, plan};
+use crate::hooks::plan::{EVENT, HookContext, HookEvent, HookState, RUN_DIRECTORY, plan};
 use crate::ipc::{HookFacts, transition_id};
 
 /// All processes of a task have this variable, with its name.
 pub(super) const MARK: &str = OF_TASKS;
-const EVENT: &str = "BOSS_EVENT";
 /// These are about the call of a hook.
 const OF_HOOKS: [&str; 3] = ["BOSS_DEADLINE_MS", "BOSS_DRY_RUN", "BOSS_URGENT"];
 
