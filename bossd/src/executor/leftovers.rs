@@ -20,7 +20,7 @@ use super::runner::unit_name;
 use super::stand_in;
 use super::worker::OF_ROLE;
 use super::worker::orphans::{await_unread, end_orphans, kill_found};
-use crate::hooks::plan::RUN_DIRECTORY;
+use crate::hooks::plan::{EVENT, HookEvent, RUN_DIRECTORY};
 use crate::journal;
 use crate::proc_stat::ProcStat;
 
@@ -48,6 +48,11 @@ pub(super) struct Leftovers {
 impl Leftovers {
     pub(super) fn is_empty(&self) -> bool {
         self.survived.is_empty() && self.unread.as_ref().is_none_or(|(_, pids)| pids.is_empty())
+    }
+
+    pub(super) fn with(mut self, survived: Vec<i32>) -> Self {
+        self.survived.extend(survived);
+        self
     }
 
     pub(super) fn count_among(self, survivors: &Survivors) {
@@ -110,6 +115,19 @@ pub(super) async fn end_tasks_of_role(run_directory: &Path, had_role: bool) -> L
     let mut ours = environs.unread();
     ours.retain(|pid| cgroup::is_where_we_are(*pid));
     Leftovers { survived, unread: Some((environs, ours)) }
+}
+
+/// Ends the `role` hooks of the last run. One that still ran could start the job of the role after the next
+/// call has stopped it. The conditions of [`end`] apply.
+pub(super) async fn end_role_hooks(run_directory: &Path) -> Vec<i32> {
+    let mut of_roles = Environs::of(EVENT, HookEvent::Role.as_str()).in_a_hurry();
+    let mut ours = Environs::new(Path::new(PROC), RUN_DIRECTORY, run_directory).in_a_hurry();
+    kill_found(async || {
+        let hooks = of_roles.search(suspects().collect()).await;
+        let found = ours.search(hooks.having).await;
+        ProcessesFound { loading: hooks.loading || found.loading, ..found }
+    })
+    .await
 }
 
 async fn end_found(

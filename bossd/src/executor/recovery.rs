@@ -101,8 +101,8 @@ pub(super) async fn daemon(environment: Environment) -> Result<Daemon, ExecutorE
     Ok(daemon)
 }
 
-/// Ends what hooks and the tasks of a role have left running. Returns what remains of such tasks. What
-/// remains of hooks is added to the `survivors`.
+/// Ends what hooks and the tasks of a role have left running. Returns what remains of the role. What
+/// remains of other hooks is added to the `survivors`.
 async fn end_leftovers(config: &Config, scope: LeftoverScope, survivors: &Survivors) -> Leftovers {
     let records = config.node.record_directory();
     let had_role = Record::of_role(&records).known().is_some();
@@ -114,9 +114,14 @@ async fn end_leftovers(config: &Config, scope: LeftoverScope, survivors: &Surviv
             Leftovers::default()
         }
     };
-    let (of_hooks, of_role) = tokio::join!(leftovers::end(&records, scope), of_role);
+    let of_role_hooks = async {
+        let is_needed = had_role && scope == LeftoverScope::Units;
+        if is_needed { leftovers::end_role_hooks(&records).await } else { Vec::new() }
+    };
+    let (of_hooks, of_role, of_role_hooks) =
+        tokio::join!(leftovers::end(&records, scope), of_role, of_role_hooks);
     of_hooks.count_among(survivors);
-    of_role
+    of_role.with(of_role_hooks)
 }
 
 /// Has the virtual addresses removed that the last run may have left. `acted`: it may have been

@@ -417,3 +417,24 @@ fn the_stand_in_ends_the_task_of_a_role_although_the_file_names_another_run_dire
         task.judge();
     }
 }
+
+#[test]
+fn the_stand_in_kills_a_role_hook_that_still_runs_before_it_tells_the_end_of_the_role() {
+    // The call without a role says whether the earlier one still holds its lock.
+    let hook = "#!/bin/sh\n[ \"$1\" = role ] || exit 0\nd=$BOSS_RUN_DIRECTORY/..\nexec 9>\"$d/lock\"\n\
+        if flock -n 9; then echo \"${BOSS_ROLE:-none}\"; else echo beside; fi >>\"$d/roles\"\n\
+        [ \"$BOSS_ROLE\" != green ] || sleep 60\n";
+    let mut plan = with_script(three(), "50-role", hook);
+    plan.election = format!("{}\n{GREEN}", plan.election);
+    // The boss does not have the role.
+    plan.members[2].priority = 200;
+    let mut bed = Bed::start(&plan);
+    bed.make_boss(2);
+    let first = green(&mut bed, None);
+    assert_ne!(first, 2, "the oldest member gets the role");
+    told(&bed, first, "green");
+    kill(bed.node(first).executor().expect("it runs"), Signal::SIGKILL).expect("ours");
+    let next =
+        until("the next call", || wrote(&bed, first, "roles").pop().filter(|it| it != "green"));
+    assert_eq!(next, "none");
+}
