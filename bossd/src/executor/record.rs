@@ -84,6 +84,14 @@ impl Record {
         if all.len() == known { Ok(()) } else { self.keep(&all) }
     }
 
+    /// Removes these entries from the record.
+    pub(super) fn remove(&self, names: &[String]) -> io::Result<()> {
+        let _turn = ADDING.lock().unwrap_or_else(PoisonError::into_inner);
+        let Some(mut all) = self.known() else { return Ok(()) };
+        all.retain(|name| !names.contains(name));
+        self.keep(&all)
+    }
+
     /// Removes the record when nothing is active any more.
     pub(super) fn forget(&self) -> io::Result<()> {
         match fs::remove_file(&self.path) {
@@ -118,6 +126,8 @@ mod tests {
         assert_eq!(record.read(), ["b.service"]);
         record.add(&units(&["a.timer", "b.service"])).expect("writable");
         assert_eq!(record.read(), ["a.timer", "b.service"]);
+        record.remove(&units(&["a.timer", "c.service"])).expect("writable");
+        assert_eq!(record.read(), ["b.service"]);
         record.keep(&units(&["c.service"])).expect("writable");
         assert_eq!(record.read(), ["c.service"]);
         record.forget().expect("ours");

@@ -2,6 +2,7 @@
 //! boss. Like every hook it runs beside the executor, and is killed when its time is over.
 //! A planned demote waits for systemd. An urgent one ([`urgent`]) does not.
 
+mod stop_commands;
 mod urgent;
 
 use std::path::Path;

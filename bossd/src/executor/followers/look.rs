@@ -14,7 +14,7 @@ use super::reign::{Reign, Service};
 use super::start::now_us;
 use super::systemctl::{Properties, Systemctl};
 use super::units::{Followers, UnitProperties, names};
-use super::{Target, links, verdict};
+use super::{Target, gone, links, verdict};
 use crate::clock;
 use crate::executor::periodic_check::PeriodicCheck;
 use crate::executor::record::records::Records;
@@ -49,6 +49,8 @@ pub(crate) struct TargetWatch {
 #[derive(Debug, Default, PartialEq, Eq)]
 struct Look {
     members: Vec<String>,
+    /// The entries that the record of this reign no longer needs.
+    gone: Vec<String>,
     /// The number of units that start with the target.
     started: u32,
     /// Units that something else starts as well, with the remedy.
@@ -105,7 +107,14 @@ impl TargetWatch {
             let every = if self.reign.is_new() { EVERY_AT_FIRST } else { EVERY_SERVICE };
             (self.idle, self.began, self.next) = (idle, reign, now.plus(every));
             let (name, spared, asks) = (target.name.clone(), self.spared.clone(), idle.is_none());
-            self.check.start(now, move || look(&Systemctl::new(spared), &name, asks).ok());
+            let record = acts.then(|| target.record.clone());
+            self.check.start(now, move || {
+                let systemd = Systemctl::new(spared);
+                let look = look(&systemd, &name, asks).ok()?;
+                let recorded = record.map(|record| record.read()).unwrap_or_default();
+                let gone = gone::among(&recorded, &look.members, &systemd, &Processes::here());
+                Some(Look { gone, ..look })
+            });
         }
         let look = self.check.seen()?;
         if look.outlived != self.outlived {
@@ -123,6 +132,11 @@ impl TargetWatch {
         // If hooks have run since the check began, they may have started units that it has not
         // seen.
         let says_nobody = tells_of_now((self.began, self.idle), (reign, idle), acts);
+        if says_nobody && !look.gone.is_empty() {
+            let (record, gone) = (target.record.clone(), look.gone);
+            // The next check tries again.
+            self.records.write(move || drop(record.remove(&gone)));
+        }
         if says_nobody || self.is_followed {
             target.found(look.members);
             if acts {
@@ -214,9 +228,8 @@ fn judge(
     let (nothing, units) = (Properties::new(), followers.units());
     let about = |unit: &str| properties.get(unit).unwrap_or(&nothing);
     let others = |unit: &str, by: &[&str]| {
-        let names = names(about(unit), by)
-            .filter(|name| *name != target && !units.iter().any(|unit| unit == name));
-        let mut names: Vec<_> = names.map(str::to_owned).collect();
+        let names = names(about(unit), by).filter(|name| name != target && !units.contains(name));
+        let mut names: Vec<_> = names.collect();
         names.dedup();
         (!names.is_empty()).then(|| names.join(", "))
     };
@@ -259,8 +272,7 @@ fn judge(
     let left: Vec<_> = running.iter().filter(is_left).cloned().collect();
     let elsewhere = (!problems.is_empty()).then(|| problems.join("; "));
     let outlived = followers.outlived();
-    let service = Service::default();
-    Look { members: units, started: 0, elsewhere, active, left, outlived, service }
+    Look { members: units, elsewhere, active, left, outlived, ..Look::default() }
 }
 
 fn started_by() -> Vec<&'static str> {

@@ -3,12 +3,13 @@
 //! deadlines, kills, the clean-up and the log work as for all hooks. This needs a bossd that is a
 //! service: `bossd.service` has `boss.target`, and `bossd@NAME.service` has `boss@NAME.target`.
 //! [`units`] finds the units, [`processes`] their processes, [`mounts`] their mounts, and
-//! [`super::record`] keeps the units of this reign. [`look`] finds what else starts such a unit, and
+//! [`super::record`] keeps the units of this reign, except those that are [`gone`]. [`look`] finds what else starts such a unit, and
 //! [`reign`] finds units that do not run on the boss.
 
 mod dialog;
 mod early_order;
 pub mod follow;
+mod gone;
 mod links;
 mod look;
 pub(super) mod mounts;

@@ -80,7 +80,7 @@ impl Processes {
 impl UnitProcess {
     /// Returns whether the process runs and belongs to no stop command. systemd gives each command a
     /// session, and sets `SERVICE_RESULT` only for `ExecStop=` and `ExecStopPost=`.
-    fn does_the_job(&self) -> bool {
+    pub(super) fn does_the_job(&self) -> bool {
         let arguments = || std::fs::read(format!("/proc/{}/cmdline", self.pid)).unwrap_or_default();
         let Ok(session) = getsid(Some(Pid::from_raw(self.pid))) else { return false };
         // A process that starts or ends has no arguments, or the name that systemd gives it meanwhile.

@@ -207,7 +207,7 @@ fn missing(systemd: &Systemctl, unit: &str, depth: u32) -> String {
     let name = unit.to_owned();
     let properties = systemd.show(std::slice::from_ref(&name), &NEEDS).unwrap_or_default();
     let needed = properties.get(&name).into_iter().flat_map(|properties| names(properties, &NEEDS));
-    let needed: Vec<_> = needed.map(str::to_owned).collect();
+    let needed: Vec<_> = needed.collect();
     if needed.is_empty() {
         return unknown();
     }

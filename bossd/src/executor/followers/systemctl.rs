@@ -120,7 +120,7 @@ impl Systemctl {
     /// As [`ask`](Self::ask), for the first question of a demote. It also finds the services that
     /// only their `ExecStop=` ends: a hook may have started one that is not recorded as such.
     pub(crate) fn ask_first(&self, followers: &mut Followers) -> Result<UnitProperties, String> {
-        let properties = self.ask(followers, &["RemainAfterExit"])?;
+        let properties = self.ask(followers, &["RemainAfterExit", "Type"])?;
         let mut active = properties.clone();
         active.retain(|_, about| about.get("ActiveState").is_none_or(|state| !has_ended(state)));
         self.find_lasting(followers, &active);

@@ -153,7 +153,7 @@ impl Followers {
         self.asked.insert(unit.to_owned());
         // Units that stop with it, and units that it triggers.
         for name in names(properties, &["ConsistsOf", "PropagatesStopTo", "Triggers"]) {
-            self.units.entry(name.to_owned()).or_insert(false);
+            self.units.entry(name).or_insert(false);
         }
         let has = |name: &str, values: &[&str]| {
             properties.get(name).is_some_and(|value| values.contains(&value.as_str()))
@@ -178,8 +178,8 @@ impl Followers {
         }
         for name in names(properties, &["Wants", "Requires"]) {
             // Targets that it only depends on, such as the network's, also belong to others.
-            if !is_target(name) || self.units.contains_key(name) {
-                *self.units.entry(name.to_owned()).or_insert(false) |= is_started;
+            if !is_target(&name) || self.units.contains_key(&name) {
+                *self.units.entry(name).or_insert(false) |= is_started;
             }
         }
         self.units.remove(&self.target);
@@ -248,12 +248,15 @@ pub(super) fn job_of(properties: &Properties) -> Option<&String> {
 }
 
 /// Returns the units that these properties name.
-pub(super) fn names<'s>(
-    properties: &'s Properties,
-    keys: &'s [&str],
-) -> impl Iterator<Item = &'s str> {
+pub(super) fn names(properties: &Properties, keys: &[&str]) -> impl Iterator<Item = String> {
     let values = keys.iter().filter_map(|property| properties.get(*property));
-    values.flat_map(|names| names.split_whitespace())
+    values.flat_map(|names| names.split_whitespace()).map(unquoted)
+}
+
+/// In a list, systemctl quotes a name as for a shell if it has a backslash, as `srv-my\x2dshop.mount` does.
+fn unquoted(name: &str) -> String {
+    let quoted = name.strip_prefix('"').and_then(|name| name.strip_suffix('"'));
+    quoted.map_or_else(|| name.to_owned(), |name| name.replace(r"\\", r"\"))
 }
 
 fn is_target(unit: &str) -> bool {

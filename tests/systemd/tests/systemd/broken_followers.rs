@@ -56,6 +56,12 @@ const ENGINE: &str = "printf '[Service]\\nDelegate=yes\\nKillMode=process\\n\
 const UNSTEADY: &str = "printf '[Unit]\\nStartLimitIntervalSec=0\\n[Service]\\nRestart=always\\n\
     ExecStart=sh -c \"sleep 1.5; echo no database; exit 3\"\\n' >unsteady.service";
 
+/// Its start has set up something and hangs. Its stop waits as long as a file exists.
+const HALF_STARTED: &str = "printf '[Service]\\nType=oneshot\\nRemainAfterExit=yes\\n\
+    ExecStart=sh -c \"touch /run/containers; exec sleep 86415\"\\n\
+    ExecStopPost=sh -c \"while [ -e /run/slow ]; do sleep 0.01; done; rm /run/containers\"\\n' \
+    >half.service";
+
 const JOB: &str =
     "printf '[Unit]\\nPartOf=boss.target\\n[Service]\\nExecStart=sleep 86414\\n' >job.service";
 
@@ -99,6 +105,10 @@ fn a_broken_follower_fails_the_promote_is_restarted_or_is_reported() {
     is_not_cut_short(machine);
     follows_no_more(machine, "compose.service");
 
+    follows(machine, "half.service", HALF_STARTED);
+    ends_what_it_has_begun(machine);
+    follows_no_more(machine, "half.service");
+
     follows(machine, "job.service", JOB);
     follows(machine, "unsteady.service", UNSTEADY);
     let boss = site.start_all();
@@ -111,6 +121,7 @@ fn a_broken_follower_fails_the_promote_is_restarted_or_is_reported() {
          systemctl daemon-reload && systemctl stop unsteady.service",
     );
     ends_and_comes_back(machine);
+    forgets_jobs_that_have_ended(machine);
     site.agree_on(&boss);
     site.judge(Some(&boss));
 }
@@ -129,6 +140,34 @@ fn is_not_cut_short(machine: &Machine) {
     assert!(demote.success && !machine.path("/run/containers").exists(), "{}", demote.text);
     let report = machine.done("bossd --check");
     assert!(report.contains("compose.service follows the boss"), "{report}");
+}
+
+/// The demote interrupts the start of the service, and must not kill the command that follows.
+fn ends_what_it_has_begun(machine: &Machine) {
+    machine.done(
+        "touch /run/slow; printf 'half.service\\nhalf.service.lasts\\n' >/run/boss/followers
+         systemctl start --no-block half.service",
+    );
+    until("its start hangs", || machine.run("pgrep -f '^sleep 86415$'").success.then_some(()));
+    let demote = call(machine, "demote", "BOSS_URGENT=1 BOSS_DEADLINE_MS=1000");
+    assert!(!demote.success, "it has succeeded while the job runs");
+    machine.done("rm /run/slow");
+    let demote = call(machine, "demote", "BOSS_URGENT=1 BOSS_DEADLINE_MS=5000");
+    assert!(demote.success && !machine.path("/run/containers").exists(), "{}", demote.text);
+}
+
+/// Units with a new name for each job must not fill the record of the reign.
+fn forgets_jobs_that_have_ended(machine: &Machine) {
+    let recorded = || machine.done("cat /run/boss/followers").matches("many-").count();
+    machine.done(
+        "for job in $(seq 110); do
+             systemd-run --quiet --unit=many-$job --property=PartOf=boss.target sleep 86416
+         done",
+    );
+    until("all jobs are recorded", || (recorded() == 110).then_some(()));
+    machine.done("systemctl stop 'many-*'");
+    // A check in the middle of that can leave up to a hundred.
+    until("the jobs are forgotten", || (recorded() <= 100).then_some(()));
 }
 
 /// Stops the service from outside of bossd, in three ways.

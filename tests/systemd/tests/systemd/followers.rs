@@ -59,8 +59,8 @@ ExecStart=sleep 86405
 [Install]
 WantedBy=web.target
 EOF
-mkdir -p /srv/follows
-echo 'tmpfs /srv/follows tmpfs x-systemd.wanted-by=boss.target 0 0' >>/etc/fstab
+mkdir -p /srv/my-shop
+echo 'tmpfs /srv/my-shop tmpfs x-systemd.wanted-by=boss.target 0 0' >>/etc/fstab
 # Time for a host that runs beside two others: what is killed in it is shown by other tests.
 printf '[timing]\nprofile = "vm"\n[hooks]\ntimeout = "3s"\n' >>/etc/boss/cluster.toml
 systemctl daemon-reload
@@ -160,6 +160,6 @@ fn acts(site: &Site, boss: &Acting) {
 /// Returns those that run, in order.
 fn running(machine: &Machine) -> String {
     let line = "ps -eo args= | sed -n 's/^sleep \\(864..\\)$/\\1/p' | sort -u
-                ! mountpoint -q /srv/follows || echo mount";
+                ! mountpoint -q /srv/my-shop || echo mount";
     machine.done(line).split_whitespace().collect::<Vec<_>>().join(" ")
 }

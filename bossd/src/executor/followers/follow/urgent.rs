@@ -22,6 +22,7 @@ use std::collections::BTreeSet;
 use std::sync::mpsc::Receiver;
 use std::time::{Duration, Instant};
 
+use super::stop_commands::StopCommands;
 use super::{BETWEEN_LOOKS, Stop, left_of, part, what_is_left, why_not};
 use crate::executor::followers::dialog::{Answer, Dialog, on_thread, result_of};
 use crate::executor::followers::processes::UnitProcess;
@@ -57,13 +58,7 @@ pub(super) struct UrgentStop<'s> {
     /// Processes that have got SIGTERM. Some end at once when they get it twice.
     asked: BTreeSet<UnitProcess>,
     search: FileSearch,
-    /// Services that a kill would not end, see [`Processes::only_stop`].
-    ///
-    /// [`Processes::only_stop`]: crate::executor::followers::processes::Processes::only_stop
-    only_stop: BTreeSet<String>,
-    /// The searches for services in `only_stop` that a kill does end. They run on threads, because a
-    /// process that hangs in the kernel blocks those who read its environment.
-    killable: Vec<Receiver<Result<BTreeSet<String>, String>>>,
+    stop_commands: StopCommands,
 }
 
 /// The search in the unit files for units that are not recorded. It runs on a thread, because a
@@ -99,8 +94,7 @@ impl<'s> UrgentStop<'s> {
             again_at: kill_at,
             asked: BTreeSet::new(),
             search: FileSearch::NotBegun,
-            only_stop: BTreeSet::new(),
-            killable: Vec::new(),
+            stop_commands: StopCommands::new(stop.processes.clone()),
             stop,
         }
     }
@@ -108,7 +102,7 @@ impl<'s> UrgentStop<'s> {
     /// Returns the units when nothing of them is left, or at the end of the time what is left.
     pub(super) fn carry_out(mut self) -> Result<Vec<String>, String> {
         let recorded = self.stop.followers.clone();
-        self.spare(recorded.lasting().cloned().collect(), recorded);
+        self.stop_commands.spare(recorded.lasting().cloned().collect(), recorded);
         // systemd may forget a unit that it has stopped. If none is recorded, the order therefore
         // follows the first answer, or the search in the files.
         if !self.active.is_empty() {
@@ -121,7 +115,6 @@ impl<'s> UrgentStop<'s> {
             // Time alone changes this. SIGTERM must not follow from a delay that the search has not seen.
             let works = self.systemd.works();
             self.search_files(works);
-            self.take_killable();
             // Not sooner: this order overtakes the question, and systemd may forget what it has stopped.
             let is_busy = self.systemd.is_silent() && self.knows_all();
             if is_busy {
@@ -129,6 +122,7 @@ impl<'s> UrgentStop<'s> {
                 self.systemd.stop_first([&target, &*self.stop.followers.units()].concat());
             }
             let running = self.stop.processes.of_with_retry(&self.stop.followers);
+            self.stop_commands.look(&running);
             self.is_proven &= running.is_empty();
             if running.is_empty() && self.have_ended(is_busy) {
                 return Ok(self.stop.followers.units());
@@ -152,6 +146,7 @@ impl<'s> UrgentStop<'s> {
     fn learn(&mut self, answer: &Answer) {
         self.search = FileSearch::Over;
         self.merge(answer.followers.clone());
+        self.stop_commands.learn(&self.stop.followers, &answer.properties);
         if self.ordered.is_empty() && !self.stop.has_nothing_to_stop(&answer.properties) {
             self.stop.add_instances();
             self.active = self.stop.followers.units();
@@ -206,26 +201,8 @@ impl<'s> UrgentStop<'s> {
     /// Adds what systemd or the files tell.
     fn merge(&mut self, found: Followers) {
         let is_new = |unit: &&String| self.stop.followers.lasting().all(|known| known != *unit);
-        self.spare(found.lasting().filter(is_new).cloned().collect(), found.clone());
+        self.stop_commands.spare(found.lasting().filter(is_new).cloned().collect(), found.clone());
         self.stop.followers.merge(found);
-    }
-
-    /// Spares these services of `found`, until a search shows that a kill ends them.
-    fn spare(&mut self, services: BTreeSet<String>, found: Followers) {
-        if services.is_empty() {
-            return;
-        }
-        self.only_stop.extend(services.iter().cloned());
-        let processes = self.stop.processes.clone();
-        self.killable.push(on_thread(move || Ok(&services - &processes.only_stop(&found))));
-    }
-
-    fn take_killable(&mut self) {
-        self.killable.retain(|search| {
-            let Some(found) = result_of(search) else { return true };
-            self.only_stop = &self.only_stop - &found.unwrap_or_default();
-            false
-        });
     }
 
     /// Has systemd stop units. It also `kills` them if their time is over, because it knows main
@@ -237,7 +214,7 @@ impl<'s> UrgentStop<'s> {
         self.ordered.extend(units.iter().cloned().chain([self.stop.target.to_owned()]));
         if kills {
             let has_processes = |unit: &&String| PROCESSES.iter().any(|kind| unit.ends_with(kind));
-            let units = units.iter().filter(|unit| !self.only_stop.contains(*unit));
+            let units = units.iter().filter(|unit| !self.stop_commands.spares(unit));
             // A unit that has just ended cannot be killed.
             let running: Vec<_> = units.filter(has_processes).cloned().collect();
             self.systemd.kill(&running);
@@ -287,7 +264,7 @@ impl<'s> UrgentStop<'s> {
         // Kills without the help of systemd take longer. If only it can end a unit, they do not help.
         let is_early = !works && followers.can_end_without_systemd();
         let kill_at = if is_early { self.kill_at.min(self.half_time) } else { self.kill_at };
-        let may_end = running.iter().filter(|process| !self.only_stop.contains(&process.unit));
+        let may_end = running.iter().filter(|process| self.stop_commands.may_end(process));
         if self.has_killed || Instant::now() >= kill_at {
             if !std::mem::replace(&mut self.has_killed, true) {
                 (self.report)(StopStep::Killing(&what_is_left(&self.active, running)));

@@ -134,3 +134,12 @@ fn a_unit_without_an_answer_counts_as_active() {
     assert_eq!(followers.still_active(&properties.into()), ["c.service", "d.service"]);
     assert_eq!(followers.still_active(&UnitProperties::new()), remembered);
 }
+
+#[test]
+fn a_name_with_an_escape_is_read_without_the_quotes_of_systemctl() {
+    let mut followers = Followers::of("boss.target", &[]);
+    // Old versions of systemctl do not quote.
+    let properties = r#"ConsistsOf=a.service "srv-my\\x2dshop.mount" b@x\x2dy.service"#;
+    ask(&mut followers, &[("boss.target", properties)]);
+    assert_eq!(followers.units(), ["a.service", r"b@x\x2dy.service", r"srv-my\x2dshop.mount"]);
+}

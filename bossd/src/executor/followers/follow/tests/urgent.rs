@@ -221,6 +221,29 @@ fn the_stop_command_of_a_service_without_other_processes_is_not_killed() {
     daemon.wait().and_then(|_| down.wait()).expect("they were killed");
 }
 
+/// systemd runs `ExecStopPost=` when the start of a service has been killed.
+#[test]
+fn the_stop_command_that_follows_an_interrupted_start_is_not_killed() {
+    let bench = Bench::new("");
+    bench.write("compose.service", "deactivating");
+    bench.write("compose.service.more", "Type=oneshot");
+    let (proc, mut up) = (bench.path().join("proc"), bench.process_of("compose.service"));
+    let systemd = std::thread::spawn(move || {
+        up.wait().expect("it was killed");
+        stop_command_of(&proc, "compose.service")
+    });
+    let recorded = ["compose.service", "compose.service.lasts"];
+    let why = bench.stop(&recorded, true, SECONDS).expect_err("it has not ended");
+    assert!(why.contains("compose.service"), "{why}");
+    let mut down = systemd.join().expect("it has started");
+    assert!(down.try_wait().expect("our child").is_none(), "the containers would run for ever");
+    // If such a service has a daemon, it ends with it.
+    bench.write("compose.service", "failed");
+    let mut daemon = bench.process_of("compose.service");
+    assert_eq!(bench.stop(&recorded, true, SECONDS), Ok(()));
+    daemon.wait().and_then(|_| down.wait()).expect("they were killed");
+}
+
 #[test]
 fn a_service_that_is_not_recorded_ends_by_its_unit_file_if_systemd_is_busy() {
     for recorded in [&[][..], &["kept.service"][..]] {
