@@ -158,6 +158,15 @@ pub struct Held {
     pub rho_ppm: u32,
 }
 
+impl Held {
+    /// W2: returns D' for this claim. The clocks are the same as when it was made, so a rho that the
+    /// operator has raised since counts.
+    pub fn fence_wait(&self, present: &Timing) -> Span {
+        Timing { fence: self.fence, rho_ppm: self.rho_ppm.max(present.rho_ppm), ..*present }
+            .fence_wait()
+    }
+}
+
 impl Claim {
     /// Returns the claim if this incarnation of `node` holds it.
     pub fn held_by(&self, node: &NodeId, incarnation: Incarnation) -> Option<&Held> {

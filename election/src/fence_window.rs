@@ -4,7 +4,7 @@ use crate::cluster_state::Claim;
 use crate::moment::{Moment, Span};
 use crate::mutant::Mutant;
 use crate::node::{Mode, Node};
-use crate::timing::outlast;
+use crate::timing::Timing;
 
 /// The predecessor's fence window.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -38,10 +38,9 @@ impl Node {
                 return FenceWindow::Closed("predecessor released");
             }
             Claim::Held(held) => {
-                // The clocks are the same as at the claim. An operator who raises rho knows more about them.
                 let ignores = self.sabotage.is(Mutant::W2KeepsSmallRho);
-                let rho = if ignores { held.rho_ppm } else { held.rho_ppm.max(timing.rho_ppm) };
-                (outlast(held.fence, rho, timing.margin), "predecessor's fence window waited out")
+                let timing = if ignores { &Timing { rho_ppm: 0, ..*timing } } else { timing };
+                (held.fence_wait(timing), "predecessor's fence window waited out")
             }
             Claim::Unknown if self.hard.state.founding.is_some() => {
                 (timing.fence_wait(), "cluster founded anew, own fence window waited out")

@@ -225,7 +225,7 @@ impl Timing {
 }
 
 /// span (1+rho)/(1-rho) + eps.
-pub(crate) fn outlast(span: Span, rho_ppm: u32, margin: Span) -> Span {
+fn outlast(span: Span, rho_ppm: u32, margin: Span) -> Span {
     let million = 1_000_000_u128;
     let rho = u128::from(rho_ppm);
     let stretched =

@@ -3,7 +3,7 @@
 
 use control::explanation::{About, Ground};
 use control::model::Phase;
-use election::{Claim, Span, Timing, Wait};
+use election::{Claim, Span, Wait};
 
 use super::{ExplainedNode, ground};
 
@@ -139,13 +139,12 @@ fn claim(about: &ExplainedNode<'_>) -> String {
             state.timing.fence_wait()
         ),
         Claim::Held(held) => {
-            let timing = Timing { fence: held.fence, rho_ppm: held.rho_ppm, ..state.timing };
             format!(
                 "{} has the claim, epoch {}: a successor waits until it has released the claim, \
                  or {}",
                 held.node,
                 held.epoch,
-                timing.fence_wait()
+                held.fence_wait(&state.timing)
             )
         }
     }
