@@ -5,6 +5,9 @@ use std::io::{BufRead, BufReader, Read};
 use std::path::Path;
 use std::process::{Command, Stdio};
 
+use nix::unistd::Uid;
+use tempfile::TempDir;
+
 /// Returns a shell that runs this example with `run` in place of the run directory.
 fn example(name: &str, run: &Path) -> Command {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../etc/examples").join(name);
@@ -36,13 +39,38 @@ fn a_cron_job_runs_only_on_the_boss_and_an_urgent_demote_kills_it_with_its_child
     assert_eq!(says(), b"");
 }
 
-#[test]
-fn an_urgent_demote_unmounts_although_a_process_holds_much_memory_and_a_file() {
+/// Returns a directory with the example for a mount as `hook`. It mounts `device` on `shared`.
+fn with_mount_hook() -> TempDir {
     let home = tempfile::tempdir().unwrap();
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../etc/examples/30-mount.disabled");
-    let target = home.path().join("shared");
-    let text = fs::read_to_string(path).unwrap().replace("/srv/shared", target.to_str().unwrap());
-    fs::write(home.path().join("hook"), text).unwrap();
+    let at = |name: &str| home.path().join(name).to_str().unwrap().to_owned();
+    let text = fs::read_to_string(path).unwrap().replace("/srv/shared", &at("shared"));
+    fs::write(at("hook"), text.replace("/dev/disk/by-label/shared", &at("device"))).unwrap();
+    home
+}
+
+#[test]
+fn a_demote_fails_while_the_file_system_is_mounted_in_another_place() {
+    let home = with_mount_hook();
+    // The loop device goes with the last mount.
+    let script = r#"
+        mkdir shared export && truncate -s 8M disk && mkfs.ext4 -q disk &&
+            mount -o loop disk shared || exit 2
+        ln -s "$(findmnt -no SOURCE shared)" device && mount --bind shared export || exit 3
+        for urgent in 0 1; do BOSS_URGENT=$urgent sh hook demote 2>said && exit 4; done
+        grep -q 'still mounted' said && umount export && sh hook demote"#;
+    let mut unshare = Command::new("unshare");
+    unshare.args(["--mount", "sh", "-c", script]).current_dir(home.path());
+    let status = Uid::effective().is_root().then(|| unshare.status().unwrap().code());
+    if matches!(status, None | Some(Some(2))) {
+        return println!("SKIPPED the example for a mount: no loop device");
+    }
+    assert_eq!(status, Some(Some(0)));
+}
+
+#[test]
+fn an_urgent_demote_unmounts_although_a_process_holds_much_memory_and_a_file() {
+    let home = with_mount_hook();
     // A killed process frees its memory before it closes its files.
     let script = r"
         mkdir shared && mount -t tmpfs none shared && mkfifo full || exit 2
