@@ -117,6 +117,17 @@ async fn a_check_that_ignores_sigterm_fails_before_it_is_killed() {
     assert!(is_alive(&pid), "the verdict has waited for SIGKILL");
 }
 
+/// A process title overwrites the environment.
+#[tokio::test]
+async fn a_child_without_the_environment_ends_with_the_run_if_it_has_the_process_group() {
+    let script = "env -i /bin/sh -c 'echo $$ >@/child; exec sleep 600' >/dev/null 2>&1 &
+                  until [ -s @/child ]; do sleep 0.01; done";
+    let mut worker =
+        Worker::start(&shell("leaves", script, "interval = \"1h\"\ntimeout = \"30s\""));
+    assert_eq!(worker.next().await.state, CheckState::Ok);
+    assert!(!is_alive(&worker.pid("child").await));
+}
+
 #[tokio::test]
 async fn a_check_that_goes_wrong_is_named_and_costs_the_others_nothing() {
     let missing = "[[check]]\nname = \"missing\"\nrun = [\"/nothing/here\"]\n";

@@ -373,7 +373,12 @@ async fn end_left(
     let mut environs = Environs::of(mark, value);
     let mut had_orphans = false;
     let search = async || {
-        let found = environs.search(orphans(spared)).await;
+        let mut orphans = orphans(spared);
+        let mut found = environs.search(orphans.clone()).await;
+        // A process title overwrites the environment.
+        let known = [&*found.having, &environs.unread()].concat();
+        orphans.retain(|pid| !known.contains(pid) && is_in(*pid, group));
+        found.having.extend(orphans);
         had_orphans |= !found.having.is_empty();
         found
     };
@@ -395,8 +400,13 @@ async fn end_left(
 
 /// Returns whether the program is no task, and this process is in its process `group`.
 fn is_of_no_task(pid: i32, program: &WorkerProgram, group: Option<u32>) -> bool {
+    program.mark.0 != OF_TASKS && is_in(pid, group)
+}
+
+/// Returns whether a process is in this process `group`.
+fn is_in(pid: i32, group: Option<u32>) -> bool {
     let found = getpgid(Some(Pid::from_raw(pid))).map(|group| group.as_raw().cast_unsigned());
-    program.mark.0 != OF_TASKS && group.is_some_and(|group| found == Ok(group))
+    group.is_some_and(|group| found == Ok(group))
 }
 
 thread_local! {
