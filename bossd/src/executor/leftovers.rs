@@ -9,17 +9,20 @@ use std::path::Path;
 use std::thread;
 use std::time::Duration;
 
+use election::Span;
 use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use nix::unistd::{Pid, getpgid, getsid};
 use tracing::{error, info, warn};
 
 use super::environs::{Environs, ProcessesFound};
 use super::runner::cgroup::{self, ManagerGroups};
 use super::runner::survivors::Survivors;
+use super::runner::tree::Spared;
 use super::runner::unit_name;
 use super::stand_in;
 use super::worker::OF_ROLE;
-use super::worker::orphans::{await_unread, end_orphans, kill_found};
+use super::worker::orphans::{await_unread, end_orphans, kill_found, kill_trees};
+use crate::clock;
 use crate::hooks::plan::{EVENT, HookEvent, RUN_DIRECTORY};
 use crate::journal;
 use crate::proc_stat::ProcStat;
@@ -117,17 +120,35 @@ pub(super) async fn end_tasks_of_role(run_directory: &Path, had_role: bool) -> L
     Leftovers { survived, unread: Some((environs, ours)) }
 }
 
-/// Ends the `role` hooks of the last run. One that still ran could start the job of the role after the next
-/// call has stopped it. The conditions of [`end`] apply.
+/// Ends a `role` hook of the last run that still runs. It could start the job of the role after the next
+/// call has stopped it. What earlier calls left is for that call to stop. The conditions of [`end`] apply.
 pub(super) async fn end_role_hooks(run_directory: &Path) -> Vec<i32> {
-    let mut of_roles = Environs::of(EVENT, HookEvent::Role.as_str()).in_a_hurry();
-    let mut ours = Environs::new(Path::new(PROC), RUN_DIRECTORY, run_directory).in_a_hurry();
-    kill_found(async || {
-        let hooks = of_roles.search(suspects().collect()).await;
-        let found = ours.search(hooks.having).await;
-        ProcessesFound { loading: hooks.loading || found.loading, ..found }
-    })
-    .await
+    // A hook has its own process group. A daemon has its own session too.
+    let may_be_hook = |pid: &i32| {
+        let pid = Pid::from_raw(*pid);
+        getpgid(Some(pid)) == Ok(pid) && getsid(Some(pid)) != Ok(pid)
+    };
+    let mut found: Vec<_> = suspects().filter(may_be_hook).collect();
+    let of_roles = Environs::of(EVENT, HookEvent::Role.as_str());
+    for search in [of_roles, Environs::new(Path::new(PROC), RUN_DIRECTORY, run_directory)] {
+        found = having(search.in_a_hurry(), found).await;
+    }
+    if found.is_empty() {
+        return found;
+    }
+    tell_of_kill(&found);
+    kill_trees(found, Spared::default()).await
+}
+
+/// Returns those of these processes that the search finds, also if they are just replacing their program.
+async fn having(mut search: Environs, pids: Vec<i32>) -> Vec<i32> {
+    loop {
+        let found = search.search(pids.clone()).await;
+        if !found.loading {
+            return found.having;
+        }
+        let _ = clock::pause(BETWEEN_SEARCHES).await;
+    }
 }
 
 async fn end_found(
@@ -150,7 +171,7 @@ async fn end_found(
         killed.add(&[of_units, found.having].concat());
         let left = killed.still_there().await;
         if !left.is_empty() && !std::mem::replace(&mut told, true) {
-            warn!("hooks of the last run are still running: killing processes {left:?}");
+            tell_of_kill(&left);
         }
         ProcessesFound { having: left, loading: found.loading }
     };
@@ -162,6 +183,10 @@ async fn end_found(
         );
     }
     left
+}
+
+fn tell_of_kill(left: &[i32]) {
+    warn!("hooks of the last run are still running: killing processes {left:?}");
 }
 
 /// After a clean-up that has demoted everything, ends the other processes in its unit: what hooks
@@ -238,6 +263,7 @@ fn path(groups: &str) -> Option<&str> {
     line(":name=systemd:").or_else(|| line("0::")).map(|(_, path)| path)
 }
 
+const BETWEEN_SEARCHES: Span = Span::from_millis(1);
 const BETWEEN_LOOKS: Duration = Duration::from_millis(10);
 /// A handover takes some ten milliseconds, and the next start waits for this.
 const LOOKS_BEFORE_KILL: u32 = 15;

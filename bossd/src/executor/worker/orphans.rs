@@ -74,7 +74,7 @@ pub(in crate::executor) fn await_unread(pid: i32, search: &Environs, survivors: 
 }
 
 /// Kills these processes with everything below them. Returns what has survived SIGKILL.
-async fn kill_trees(roots: Vec<i32>, spared: Spared) -> Vec<i32> {
+pub(in crate::executor) async fn kill_trees(roots: Vec<i32>, spared: Spared) -> Vec<i32> {
     let runtime = Handle::current();
     // The walk through /proc can wait for the kernel.
     let kill = move || runtime.block_on(ProgramTree::of_orphans(&roots).kill(&spared));

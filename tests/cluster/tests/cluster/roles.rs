@@ -424,7 +424,12 @@ fn the_stand_in_kills_a_role_hook_that_still_runs_before_it_tells_the_end_of_the
     let hook = "#!/bin/sh\n[ \"$1\" = role ] || exit 0\nd=$BOSS_RUN_DIRECTORY/..\nexec 9>\"$d/lock\"\n\
         if flock -n 9; then echo \"${BOSS_ROLE:-none}\"; else echo beside; fi >>\"$d/roles\"\n\
         [ \"$BOSS_ROLE\" != green ] || sleep 60\n";
-    let mut plan = with_script(three(), "50-role", hook);
+    // This call has ended, and left a daemon which only the next call may stop.
+    let daemon = "#!/bin/sh\n[ \"$1\" = role ] || exit 0\nd=$BOSS_RUN_DIRECTORY/..\n\
+        case $BOSS_ROLE in green) setsid sleep 60 >/dev/null 2>&1 & echo $! >\"$d/daemon\";;\n\
+        *) grep -qs ') S' /proc/$(cat \"$d/daemon\")/stat && kill $(cat \"$d/daemon\") &&\n\
+        echo runs >\"$d/found\"; :;; esac\n";
+    let mut plan = with_script(with_script(three(), "40-daemon", daemon), "50-role", hook);
     plan.election = format!("{}\n{GREEN}", plan.election);
     // The boss does not have the role.
     plan.members[2].priority = 200;
@@ -437,4 +442,5 @@ fn the_stand_in_kills_a_role_hook_that_still_runs_before_it_tells_the_end_of_the
     let next =
         until("the next call", || wrote(&bed, first, "roles").pop().filter(|it| it != "green"));
     assert_eq!(next, "none");
+    until("the call that stops the daemon", || wrote(&bed, first, "found").pop());
 }
