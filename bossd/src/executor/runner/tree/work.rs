@@ -4,6 +4,7 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
+use std::pin::pin;
 
 use election::Span;
 use nix::sys::signal::Signal;
@@ -11,7 +12,8 @@ use nix::unistd::getpgrp;
 use tracing::warn;
 
 use super::{
-    Process, ProcessTree, Spared, adopted, kill_repeatedly, pause_or_yield, reap_adopted, signal,
+    BETWEEN_WALKS, Process, ProcessTree, Spared, adopted, kill_repeatedly, pause_or_yield,
+    reap_adopted, signal,
 };
 use crate::clock;
 use crate::executor::environs::Environs;
@@ -110,19 +112,19 @@ impl BossWork {
             work.borrow_mut().add(&found);
             found.processes
         };
-        self.add_late_orphans(&work, &others).await;
+        let mut late = LateOrphans::new(&self.spared, &others);
+        let mut cut = pin!(cut);
+        // No search for more processes may delay the kill of those that are known.
+        let has_time = tokio::select! {
+            biased;
+            _ = cut.as_mut() => false,
+            _ = late.add_to(&work) => true,
+        };
         let found = living();
-        if !found.is_empty() {
-            warn!(
-                boss_transition = transition,
-                message_id = journal::BACKGROUND_ENDED,
-                "the demote hooks did not stop {}, which a promote hook had left running: ending \
-                 them. Let the demote hook stop what its promote starts, or start a service with \
-                 `systemctl start` (boss-hooks(7))",
-                super::names(&found)
-            );
+        tell(transition, &found);
+        if has_time && !found.is_empty() {
+            signal(&found, Signal::SIGTERM);
             let politely = async {
-                signal(&found, Signal::SIGTERM);
                 let give_up = clock::now().plus(super::UNTIL_KILL);
                 while !living().is_empty() && !give_up.over_when_either(clock::now()) {
                     pause_or_yield(BETWEEN_LOOKS).await;
@@ -133,29 +135,79 @@ impl BossWork {
                 _ = cut => {}
                 () = politely => {}
             }
-            self.add_late_orphans(&work, &others).await;
         }
-        let left = kill_repeatedly(living(), None, orphans).await;
+        let mut left = kill_repeatedly(living(), None, orphans).await;
+        // Until its kill, the work can have left more orphans.
+        for _ in 0..MOST_ROUNDS {
+            let found = late.add_to(&work).await;
+            if found.is_empty() {
+                break;
+            }
+            tell(transition, &found);
+            left = kill_repeatedly(living(), None, orphans).await;
+        }
         reap_adopted(&self.spared);
         left
     }
+}
 
-    /// Adds the orphans that the work has started in other process groups since the demote began. Only
-    /// their environment tells them from those of a demote hook.
-    async fn add_late_orphans(&self, work: &RefCell<Family>, others: &Family) {
-        let tree = ProcessTree::look();
-        let mut unknown = adopted(&tree, &self.spared);
-        unknown.retain(|process| !work.borrow().has(process) && !others.has(process));
-        let mut pids: Vec<_> = unknown.iter().map(|process| process.pid).collect();
-        for event in [HookEvent::Promote, HookEvent::Reassert] {
-            let mut environs = Environs::of(EVENT, event.as_str()).in_a_hurry();
-            let found = environs.search(pids.clone()).await.having;
-            pids.retain(|pid| !environs.held().contains(pid));
-            let found = unknown.iter().copied().filter(|process| found.contains(&process.pid));
-            work.borrow_mut().add(&Family::of(&tree, found));
+fn tell(transition: &str, found: &BTreeSet<Process>) {
+    if !found.is_empty() {
+        warn!(
+            boss_transition = transition,
+            message_id = journal::BACKGROUND_ENDED,
+            "the demote hooks did not stop {}, which a promote hook had left running: ending \
+             them. Let the demote hook stop what its promote starts, or start a service with \
+             `systemctl start` (boss-hooks(7))",
+            super::names(found)
+        );
+    }
+}
+
+/// Finds the orphans of the work that their process groups do not tell: the group is newer than the
+/// demote, or has reused the number of an older one. Their environment has the event of their hook.
+struct LateOrphans<'w> {
+    spared: &'w Spared,
+    others: &'w Family,
+    searches: [Environs; 2],
+}
+
+impl<'w> LateOrphans<'w> {
+    fn new(spared: &'w Spared, others: &'w Family) -> Self {
+        let search = |event: HookEvent| Environs::of(EVENT, event.as_str()).in_a_hurry();
+        Self { spared, others, searches: [HookEvent::Promote, HookEvent::Reassert].map(search) }
+    }
+
+    /// Adds them to `work`, and returns them.
+    async fn add_to(&mut self, work: &RefCell<Family>) -> BTreeSet<Process> {
+        loop {
+            let tree = ProcessTree::look();
+            let mut unknown = adopted(&tree, self.spared);
+            unknown.retain(|process| {
+                !work.borrow().processes.contains(process)
+                    && !self.others.processes.contains(process)
+            });
+            let (mut marked, mut loading) = (Vec::new(), false);
+            for at in 0..self.searches.len() {
+                let unread: Vec<_> = self.searches.iter().flat_map(Environs::unread).collect();
+                let pids = unknown.iter().map(|it| it.pid).filter(|pid| !unread.contains(pid));
+                let found = self.searches[at].search(pids.collect()).await;
+                marked.extend(found.having);
+                loading |= found.loading;
+            }
+            if loading && marked.is_empty() {
+                pause_or_yield(BETWEEN_WALKS).await;
+                continue;
+            }
+            unknown.retain(|process| marked.contains(&process.pid));
+            let found = Family::of(&tree, unknown);
+            work.borrow_mut().add(&found);
+            return found.processes;
         }
     }
 }
 
+/// A process that leaves a new orphan before each kill must not keep the demote for ever.
+const MOST_ROUNDS: u32 = 8;
 /// Short compared to the time that a process needs to end in order.
 const BETWEEN_LOOKS: Span = Span::from_millis(5);
