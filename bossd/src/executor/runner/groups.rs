@@ -44,8 +44,11 @@ impl HookGroups {
     /// under an older unit for the service manager. A clean-up does not wait for the service
     /// manager: it must demote in time, and its hooks can do without groups.
     pub fn of_unit(is_clean_up: bool) -> Self {
-        let read =
-            |what: &str| fs::read_to_string(format!("/proc/self/{what}")).unwrap_or_default();
+        // The path of any mount on this host may have another encoding.
+        let read = |what: &str| {
+            let bytes = fs::read(format!("/proc/self/{what}")).unwrap_or_default();
+            String::from_utf8_lossy(&bytes).into_owned()
+        };
         let trees = of_own_unit(&read("cgroup"), &read("mountinfo"));
         let Some(name) = trees.first().and_then(|tree| tree.unit.file_name()?.to_str()) else {
             // This process was not started as a unit.
