@@ -21,6 +21,8 @@ struct UnitFiles {
     root: PathBuf,
     /// By the name of the unit or template. Those of drop-ins come last.
     settings: BTreeMap<String, Vec<Setting>>,
+    /// The real name for each alias. Only that one has a control group.
+    aliases: BTreeMap<String, String>,
 }
 
 /// One of the [`KEYS`] with its value.
@@ -29,6 +31,7 @@ type Setting = (&'static str, String);
 impl UnitFiles {
     fn read(root: &Path) -> Result<Self, String> {
         let (mut seen, mut files) = (BTreeSet::new(), BTreeMap::new());
+        let mut aliases = BTreeMap::new();
         for place in PLACES.map(|place| root.join(place)) {
             for file in with_drop_ins(&place) {
                 let name = file.strip_prefix(&place).unwrap_or(&file).to_string_lossy();
@@ -37,6 +40,9 @@ impl UnitFiles {
                     continue;
                 }
                 let (unit, drop_in) = name.split_once(".d/").unwrap_or((&name, ""));
+                if drop_in.is_empty() {
+                    aliases.extend(real_name(&file, unit).map(|real| (unit.to_owned(), real)));
+                }
                 if drop_in.is_empty() || file.extension().is_some_and(|kind| kind == "conf") {
                     files.insert((unit.to_owned(), drop_in.to_owned()), settings_in(&file)?);
                 }
@@ -46,7 +52,7 @@ impl UnitFiles {
         for ((unit, _), of_file) in files {
             settings.entry(unit).or_default().extend(of_file);
         }
-        Ok(Self { root: root.to_owned(), settings })
+        Ok(Self { root: root.to_owned(), settings, aliases })
     }
 
     fn followers_of(&self, target: &str) -> Vec<String> {
@@ -70,8 +76,10 @@ impl UnitFiles {
     fn properties(&self, unit: &str, instance: &str) -> Properties {
         let is_on = |key| if self.is_on(unit, key) { "yes" } else { "no" }.to_owned();
         let needed = [self.words(unit, "Wants"), self.words(unit, "Requires"), self.linked(unit)];
+        let mut parts = self.parts(unit, instance);
+        parts.extend(self.aliases.get(unit).cloned());
         let properties = [
-            ("ConsistsOf", self.parts(unit, instance).join(" ")),
+            ("ConsistsOf", parts.join(" ")),
             ("PropagatesStopTo", self.words(unit, "PropagatesStopTo").join(" ")),
             ("Wants", needed.concat().join(" ")),
             ("Triggers", self.triggered(unit).unwrap_or_default()),
@@ -151,16 +159,33 @@ impl UnitFiles {
         !["", "0", "no", "n", "false", "f", "off"].contains(&value.as_str())
     }
 
-    /// Returns the words that a unit and its template assign to a key.
+    /// Returns the words that a unit, its template and the drop-ins for its prefixes assign to a key.
     fn words(&self, unit: &str, key: &str) -> Vec<String> {
         let (name, instance, kind) = split(unit);
         let template = (!instance.is_empty()).then(|| format!("{name}@.{kind}"));
-        let files = template.iter().map(String::as_str).chain([unit]);
-        let settings = files.filter_map(|file| self.settings.get(file)).flatten();
+        let prefixes = name.match_indices('-').map(|(at, _)| format!("{}.{kind}", &name[..=at]));
+        let files = template.into_iter().chain([unit.to_owned()]).chain(prefixes);
+        let settings = files.filter_map(|file| self.settings.get(&file)).flatten();
         let values = settings.filter(|(name, _)| *name == key).map(|(_, value)| value);
         let words = values.flat_map(|value| value.split_whitespace());
-        words.map(|word| word.replace("%i", instance)).collect()
+        words.map(|word| with_specifiers(word, unit)).collect()
     }
+}
+
+/// Replaces the specifiers that stand for parts of the name of `unit`.
+fn with_specifiers(word: &str, unit: &str) -> String {
+    let (name, instance, _) = split(unit);
+    let last = name.rsplit('-').next().unwrap_or(name);
+    let stem = unit.rsplit_once('.').map_or(unit, |(stem, _)| stem);
+    let meanings = [("%i", instance), ("%j", last), ("%n", unit), ("%N", stem), ("%p", name)];
+    meanings.iter().fold(word.to_owned(), |word, (mark, meaning)| word.replace(mark, meaning))
+}
+
+/// Returns the unit that the `file` of `unit` is a link to, if that is another one.
+fn real_name(file: &Path, unit: &str) -> Option<String> {
+    let target = fs::read_link(file).ok()?;
+    let real = target.file_name()?.to_str()?.replace("@.", &format!("@{}.", split(unit).1));
+    (is_unit(&real) && real != unit).then_some(real)
 }
 
 /// Returns the name, the instance and the type of a unit.
@@ -170,10 +195,13 @@ fn split(unit: &str) -> (&str, &str, &str) {
     (name, instance, kind)
 }
 
-/// Returns false for other files in the same directories, such as copies that an editor has left.
+/// Returns false for other files in the same directories, such as copies that an editor has left, and
+/// for the prefix of a drop-in.
 fn is_unit(name: &str) -> bool {
+    let (name, _, kind) = split(name);
     ["service", "socket", "target", "mount", "automount", "swap", "timer", "path", "slice", "scope"]
-        .contains(&split(name).2)
+        .contains(&kind)
+        && !name.ends_with('-')
 }
 
 fn settings_in(file: &Path) -> Result<Vec<Setting>, String> {

@@ -48,6 +48,27 @@ fn only_units_whose_valid_files_say_so_are_part_of_a_target() {
 }
 
 #[test]
+fn drop_ins_of_aliases_and_prefixes_count_and_specifiers_are_replaced() {
+    let root = host(&[
+        ("/usr/lib/systemd/system/mariadb.service", ""),
+        ("mysql.service.d/boss.conf", PART),
+        ("shop-.service.d/boss.conf", PART),
+        ("shop-web-a.service", ""),
+        ("shopping.service", ""),
+        ("job-web.timer", "[Unit]\nPartOf=boss@%j.target\n[Timer]\nUnit=%N-now.service\n"),
+        ("one@.service", ""),
+        ("one@a.service.d/boss.conf", PART),
+    ]);
+    let place = root.path().join("etc/systemd/system");
+    let real = "../../../usr/lib/systemd/system/mariadb.service";
+    symlink(real, place.join("mysql.service")).expect("writable");
+    symlink("one@.service", place.join("one@a.service")).expect("writable");
+    let wanted = ["mariadb.service", "mysql.service", "one@a.service", "shop-web-a.service"];
+    assert_eq!(found(&root, "boss.target"), wanted);
+    assert_eq!(found(&root, "boss@web.target"), ["job-web-now.service", "job-web.timer"]);
+}
+
+#[test]
 fn what_a_target_starts_follows_it_with_what_that_triggers_or_delegates() {
     let root = host(&[
         ("boss.target.wants/backup.timer", ""),
