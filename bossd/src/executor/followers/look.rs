@@ -268,6 +268,15 @@ fn judge(
             active.push(unit.clone());
         }
     }
+    let has_failed =
+        |unit: &&String| about(unit).get("ActiveState").is_some_and(|it| it == "failed");
+    if units.iter().filter(has_failed).count() > MOST_FAILED {
+        problems.push(format!(
+            "more than {MOST_FAILED} failed units follow the boss by {target}, and each makes a demote \
+             slower: see `systemctl --failed`, run `systemctl reset-failed`, and give them \
+             CollectMode=inactive-or-failed"
+        ));
+    }
     let is_left = |process: &&UnitProcess| !active.contains(&process.unit);
     let left: Vec<_> = running.iter().filter(is_left).cloned().collect();
     let elsewhere = (!problems.is_empty()).then(|| problems.join("; "));
@@ -296,6 +305,9 @@ fn trouble(look: &Look, target: &str, was_idle: bool) -> Option<String> {
     (!problems.is_empty()).then(|| problems.join("; "))
 }
 
+/// systemd keeps a failed unit, also one for a single connection or job. With some ten thousand, no demote
+/// could succeed.
+const MOST_FAILED: usize = 100;
 const FOR_A_REPORT: Duration = Duration::from_secs(2);
 /// Units are seldom enabled or disabled.
 const EVERY: Span = Span::from_secs(10);

@@ -79,7 +79,8 @@ impl Processes {
 
 impl UnitProcess {
     /// Returns whether the process runs and belongs to no stop command. systemd gives each command a
-    /// session, and sets `SERVICE_RESULT` only for `ExecStop=` and `ExecStopPost=`.
+    /// session, and sets `SERVICE_RESULT` only for `ExecStop=` and `ExecStopPost=`. A child of such a
+    /// command may have dropped both.
     pub(super) fn does_the_job(&self) -> bool {
         let arguments = || std::fs::read(format!("/proc/{}/cmdline", self.pid)).unwrap_or_default();
         let Ok(session) = getsid(Some(Pid::from_raw(self.pid))) else { return false };
@@ -94,6 +95,7 @@ impl UnitProcess {
         has_program()
             && !may_be_marked(self.pid)
             && !may_be_marked(session.as_raw())
+            && !ancestors(self.pid).any(may_be_marked)
             && has_program()
     }
 
@@ -128,6 +130,12 @@ fn may_be_marked(pid: i32) -> bool {
         || !(stat.has_ended() || stat.confirms(&environment))
 }
 
+/// Returns the parent of a process, its parent and so on, without the first process of the host.
+fn ancestors(pid: i32) -> impl Iterator<Item = i32> {
+    let parent = |pid: &i32| ProcStat::of(*pid).parent().filter(|parent| *parent > 1);
+    std::iter::successors(parent(&pid), parent).take(MOST_ANCESTORS)
+}
+
 /// Describes the first few processes.
 pub(crate) fn describe(running: &[UnitProcess]) -> String {
     let mut lines: Vec<_> = running.iter().take(MOST_TOLD).map(UnitProcess::to_string).collect();
@@ -137,6 +145,8 @@ pub(crate) fn describe(running: &[UnitProcess]) -> String {
     lines.join(", ")
 }
 
+/// A reused process id could make a circle of parents.
+const MOST_ANCESTORS: usize = 32;
 /// How many processes a message lists.
 const MOST_TOLD: usize = 5;
 /// The kernel loads a program in less than a millisecond.
@@ -147,7 +157,7 @@ const BEFORE_SEARCHES: [Duration; 3] =
 #[cfg(test)]
 pub(super) mod tests {
     use std::fs;
-    use std::io::Read;
+    use std::io::{BufRead, BufReader, Read};
     use std::path::Path;
     use std::process::{Child, Command, Stdio};
 
@@ -227,6 +237,21 @@ pub(super) mod tests {
         let wrong = (0..20_000).filter(|_| process.does_the_job()).count();
         child.kill().and_then(|()| child.wait()).expect("our child");
         assert_eq!(wrong, 0);
+    }
+
+    /// `su --login` starts its command like this.
+    #[test]
+    fn a_child_of_a_stop_command_never_does_the_job_even_with_a_new_session_and_environment() {
+        let mut command = Command::new("sh");
+        command.args(["-c", "env -i setsid /bin/sh -c 'echo $$; read -r _'; :"]);
+        command.env("SERVICE_RESULT", "success").stdin(Stdio::piped()).stdout(Stdio::piped());
+        let (mut child, mut pid) = (command.spawn().expect("a shell"), String::new());
+        BufReader::new(child.stdout.take().expect("piped")).read_line(&mut pid).expect("it runs");
+        let pid = pid.trim().parse().expect("a number");
+        let does_the_job = UnitProcess { unit: "a.service".to_owned(), pid }.does_the_job();
+        // This closes its input.
+        child.wait().expect("our child");
+        assert!(!does_the_job);
     }
 
     #[test]

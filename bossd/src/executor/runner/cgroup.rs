@@ -78,8 +78,9 @@ impl ManagerGroups {
             let root = self.roots.iter().find(|(of, _)| of == tree);
             path.strip_prefix(root.map_or("", |(_, root)| root.as_str()))
         });
-        let mut names = paths.flat_map(units);
-        names.find(|name| wanted(name)).map(str::to_owned)
+        // A service comes before the slices that contain it.
+        let names = paths.flat_map(units).filter(|name| wanted(name));
+        names.min_by_key(|name| is_slice(name)).map(str::to_owned)
     }
 }
 

@@ -165,9 +165,11 @@ fn forgets_jobs_that_have_ended(machine: &Machine) {
          done",
     );
     until("all jobs are recorded", || (recorded() == 110).then_some(()));
-    machine.done("systemctl stop 'many-*'");
-    // A check in the middle of that can leave up to a hundred.
-    until("the jobs are forgotten", || (recorded() <= 100).then_some(()));
+    // systemd keeps a unit that has failed.
+    machine.done("systemctl kill --signal=KILL 'many-*'");
+    degraded(machine, "more than 100 failed units follow the boss");
+    machine.done("systemctl reset-failed");
+    until("the jobs are forgotten", || (recorded() == 0).then_some(()));
 }
 
 /// Stops the service from outside of bossd, in three ways.

@@ -16,12 +16,13 @@ type Search<T> = Receiver<Result<T, String>>;
 
 pub(super) struct StopCommands {
     processes: Processes,
-    /// Services that a kill would not end, see [`Processes::only_stop`].
+    /// Services of which no process may be ended, see [`Processes::only_stop`].
     only_stop: BTreeSet<String>,
     /// The searches for services in `only_stop` that a kill does end.
     killable: Vec<Search<BTreeSet<String>>>,
-    /// Such services with `Type=oneshot`. Their other process may be the start command, which
-    /// `ExecStopPost=` follows. So a search tells only about the processes that it has seen.
+    /// Such services with `Type=oneshot`, or whose type systemd has not told yet. Their other process may
+    /// be the start command, which `ExecStopPost=` follows. So a search tells only about the processes
+    /// that it has seen.
     oneshots: BTreeSet<String>,
     /// The processes of `oneshots` that may be ended, and the next search for them.
     may_end: BTreeSet<UnitProcess>,
@@ -46,17 +47,17 @@ impl StopCommands {
             return;
         }
         self.only_stop.extend(services.iter().cloned());
+        self.oneshots.extend(services.iter().cloned());
         let processes = self.processes.clone();
         self.killable.push(on_thread(move || Ok(&services - &processes.only_stop(&found))));
     }
 
     /// Takes the types of the services from an answer of systemd.
-    pub(super) fn learn(&mut self, followers: &Followers, properties: &UnitProperties) {
-        let is_oneshot = |unit: &&String| {
-            let kind = properties.get(*unit).and_then(|about| about.get("Type"));
-            kind.is_some_and(|kind| kind == "oneshot")
-        };
-        self.oneshots.extend(followers.lasting().filter(is_oneshot).cloned());
+    pub(super) fn learn(&mut self, properties: &UnitProperties) {
+        self.oneshots.retain(|unit| {
+            let kind = properties.get(unit).and_then(|about| about.get("Type"));
+            kind.is_none_or(|kind| kind == "oneshot")
+        });
     }
 
     /// Takes the results of the searches, and begins one for the `running` processes if it is needed.
@@ -70,7 +71,9 @@ impl StopCommands {
             let Some(found) = result_of(search) else { return };
             self.may_end.extend(found.unwrap_or_default());
         }
-        let is_ours = |process: &&UnitProcess| self.oneshots.contains(&process.unit);
+        let is_ours = |process: &&UnitProcess| {
+            self.oneshots.contains(&process.unit) && !self.only_stop.contains(&process.unit)
+        };
         let running: Vec<_> = running.iter().filter(is_ours).cloned().collect();
         let is_news = running.iter().any(|process| !self.may_end.contains(process));
         self.search = is_news.then(|| on_thread(move || Ok(beside_the_job(running))));

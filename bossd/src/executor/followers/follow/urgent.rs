@@ -146,7 +146,7 @@ impl<'s> UrgentStop<'s> {
     fn learn(&mut self, answer: &Answer) {
         self.search = FileSearch::Over;
         self.merge(answer.followers.clone());
-        self.stop_commands.learn(&self.stop.followers, &answer.properties);
+        self.stop_commands.learn(&answer.properties);
         if self.ordered.is_empty() && !self.stop.has_nothing_to_stop(&answer.properties) {
             self.stop.add_instances();
             self.active = self.stop.followers.units();
@@ -296,5 +296,5 @@ const BETWEEN_KILLS: Duration = Duration::from_millis(50);
 /// A killed process ends within one or two milliseconds. One that hangs in the kernel does not end
 /// at all.
 const KILLING: Duration = Duration::from_millis(20);
-/// Units of other types have no processes, and systemctl refuses to kill them.
-const PROCESSES: [&str; 6] = [".service", ".scope", ".socket", ".mount", ".swap", ".slice"];
+/// Units of other types have no processes of their own. The kill of a slice would reach spared services.
+const PROCESSES: [&str; 5] = [".service", ".scope", ".socket", ".mount", ".swap"];

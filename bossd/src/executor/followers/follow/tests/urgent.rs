@@ -208,6 +208,7 @@ fn the_stop_command_of_a_service_that_is_not_recorded_is_not_killed() {
 #[test]
 fn the_stop_command_of_a_service_without_other_processes_is_not_killed() {
     let bench = Bench::new("");
+    bench.write("compose.service.more", "Type=forking");
     bench.write("compose.service", "deactivating");
     bench.write("kill", "echo failed >\"$at/compose.service\"");
     let mut down = stop_command_of(&bench.path().join("proc"), "compose.service");
@@ -219,6 +220,35 @@ fn the_stop_command_of_a_service_without_other_processes_is_not_killed() {
     let mut daemon = bench.process_of("compose.service");
     assert_eq!(bench.stop(&recorded, true, SECONDS), Ok(()));
     daemon.wait().and_then(|_| down.wait()).expect("they were killed");
+}
+
+#[test]
+fn a_stop_command_is_spared_although_its_slice_follows_the_boss() {
+    let bench = Bench::new("");
+    bench.write("compose.service", "deactivating");
+    bench.write("shop.slice", "active");
+    let mut down = stop_command_of(&bench.path().join("proc"), "shop.slice/compose.service");
+    let recorded = ["compose.service", "compose.service.lasts", "shop.slice"];
+    bench.stop(&recorded, true, Duration::from_secs(1)).expect_err("it has not ended");
+    assert!(down.try_wait().expect("our child").is_none(), "the containers would run for ever");
+    down.kill().and_then(|()| down.wait()).expect("our child");
+    assert!(!bench.lines("log").iter().any(|order| order.starts_with("kill")));
+}
+
+#[test]
+fn a_stop_command_gets_no_signal_if_systemd_becomes_busy_after_it_has_interrupted_the_start() {
+    let bench = Bench::new("");
+    bench.keep_busy();
+    let (proc, mut up) = (bench.path().join("proc"), bench.process_of("compose.service"));
+    let systemd = std::thread::spawn(move || {
+        up.wait().expect("it was ended");
+        stop_command_of(&proc, "compose.service")
+    });
+    let recorded = ["compose.service", "compose.service.lasts"];
+    bench.stop(&recorded, true, SECONDS).expect_err("it has not ended");
+    let mut down = systemd.join().expect("it has started");
+    assert!(down.try_wait().expect("our child").is_none(), "the containers would run for ever");
+    down.kill().and_then(|()| down.wait()).expect("our child");
 }
 
 /// systemd runs `ExecStopPost=` when the start of a service has been killed.
