@@ -19,8 +19,9 @@ pub(super) fn followers_of(target: &str) -> Result<Vec<String>, String> {
 /// The settings of all units.
 struct UnitFiles {
     root: PathBuf,
-    /// By the name of the unit or template. Those of drop-ins come last.
-    settings: BTreeMap<String, Vec<Setting>>,
+    /// By the name of the unit, template or prefix, and then by that of the drop-in. The unit's own file
+    /// has an empty name there.
+    settings: BTreeMap<String, BTreeMap<String, Vec<Setting>>>,
     /// The real name for each alias. Only that one has a control group.
     aliases: BTreeMap<String, String>,
 }
@@ -30,8 +31,10 @@ type Setting = (&'static str, String);
 
 impl UnitFiles {
     fn read(root: &Path) -> Result<Self, String> {
-        let (mut seen, mut files) = (BTreeSet::new(), BTreeMap::new());
-        let mut aliases = BTreeMap::new();
+        let (mut seen, mut aliases) = (BTreeSet::new(), BTreeMap::new());
+        let mut settings: BTreeMap<_, BTreeMap<_, _>> = BTreeMap::new();
+        let places = PLACES.iter().filter_map(|place| fs::canonicalize(root.join(place)).ok());
+        let places: Vec<_> = places.collect();
         for place in PLACES.map(|place| root.join(place)) {
             for file in with_drop_ins(&place) {
                 let name = file.strip_prefix(&place).unwrap_or(&file).to_string_lossy();
@@ -41,16 +44,14 @@ impl UnitFiles {
                 }
                 let (unit, drop_in) = name.split_once(".d/").unwrap_or((&name, ""));
                 if drop_in.is_empty() {
-                    aliases.extend(real_name(&file, unit).map(|real| (unit.to_owned(), real)));
+                    let real = real_name(&file, unit, &places);
+                    aliases.extend(real.map(|real| (unit.to_owned(), real)));
                 }
                 if drop_in.is_empty() || file.extension().is_some_and(|kind| kind == "conf") {
-                    files.insert((unit.to_owned(), drop_in.to_owned()), settings_in(&file)?);
+                    let of_unit = settings.entry(unit.to_owned()).or_default();
+                    of_unit.insert(drop_in.to_owned(), settings_in(&file)?);
                 }
             }
-        }
-        let mut settings: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        for ((unit, _), of_file) in files {
-            settings.entry(unit).or_default().extend(of_file);
         }
         Ok(Self { root: root.to_owned(), settings, aliases })
     }
@@ -164,8 +165,11 @@ impl UnitFiles {
         let (name, instance, kind) = split(unit);
         let template = (!instance.is_empty()).then(|| format!("{name}@.{kind}"));
         let prefixes = name.match_indices('-').map(|(at, _)| format!("{}.{kind}", &name[..=at]));
-        let files = template.into_iter().chain([unit.to_owned()]).chain(prefixes);
-        let settings = files.filter_map(|file| self.settings.get(&file)).flatten();
+        // A file hides a less specific one of the same name.
+        let owners = prefixes.chain(template).chain([unit.to_owned()]);
+        let mut files = BTreeMap::new();
+        files.extend(owners.filter_map(|owner| self.settings.get(&owner)).flatten());
+        let settings = files.into_values().flatten();
         let values = settings.filter(|(name, _)| *name == key).map(|(_, value)| value);
         let words = values.flat_map(|value| value.split_whitespace());
         words.map(|word| with_specifiers(word, unit)).collect()
@@ -181,11 +185,12 @@ fn with_specifiers(word: &str, unit: &str) -> String {
     meanings.iter().fold(word.to_owned(), |word, (mark, meaning)| word.replace(mark, meaning))
 }
 
-/// Returns the unit that the `file` of `unit` is a link to, if that is another one.
-fn real_name(file: &Path, unit: &str) -> Option<String> {
-    let target = fs::read_link(file).ok()?;
+/// Returns the unit that the `file` of `unit` is a link to, if that is another one in one of the `places`.
+fn real_name(file: &Path, unit: &str, places: &[PathBuf]) -> Option<String> {
+    let target = file.parent()?.join(fs::read_link(file).ok()?);
+    let place = fs::canonicalize(target.parent()?).ok()?;
     let real = target.file_name()?.to_str()?.replace("@.", &format!("@{}.", split(unit).1));
-    (is_unit(&real) && real != unit).then_some(real)
+    (is_unit(&real) && real != unit && places.contains(&place)).then_some(real)
 }
 
 /// Returns the name, the instance and the type of a unit.

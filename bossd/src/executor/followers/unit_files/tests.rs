@@ -55,6 +55,8 @@ fn drop_ins_of_aliases_and_prefixes_count_and_specifiers_are_replaced() {
         ("shop-.service.d/boss.conf", PART),
         ("shop-web-a.service", ""),
         ("shopping.service", ""),
+        ("shop-replica.service.d/boss.conf", ""),
+        ("/opt/nginx.service", PART),
         ("job-web.timer", "[Unit]\nPartOf=boss@%j.target\n[Timer]\nUnit=%N-now.service\n"),
         ("one@.service", ""),
         ("one@a.service.d/boss.conf", PART),
@@ -63,7 +65,15 @@ fn drop_ins_of_aliases_and_prefixes_count_and_specifiers_are_replaced() {
     let real = "../../../usr/lib/systemd/system/mariadb.service";
     symlink(real, place.join("mysql.service")).expect("writable");
     symlink("one@.service", place.join("one@a.service")).expect("writable");
-    let wanted = ["mariadb.service", "mysql.service", "one@a.service", "shop-web-a.service"];
+    // A link that leaves the directories of systemd is no alias.
+    symlink("../../../opt/nginx.service", place.join("front.service")).expect("writable");
+    let wanted = [
+        "front.service",
+        "mariadb.service",
+        "mysql.service",
+        "one@a.service",
+        "shop-web-a.service",
+    ];
     assert_eq!(found(&root, "boss.target"), wanted);
     assert_eq!(found(&root, "boss@web.target"), ["job-web-now.service", "job-web.timer"]);
 }
