@@ -10,7 +10,7 @@ use std::thread;
 use std::time::Duration;
 
 use election::Span;
-use nix::sys::signal::{Signal, kill};
+use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::{Pid, getpgid, getsid};
 use tracing::{error, info, warn};
 
@@ -137,7 +137,12 @@ pub(super) async fn end_role_hooks(run_directory: &Path) -> Vec<i32> {
         return found;
     }
     tell_of_kill(&found);
-    kill_trees(found, Spared::default()).await
+    let left = kill_trees(found.clone(), Spared::default()).await;
+    // Another process has adopted the orphans of the hook. An error means that there are none.
+    for group in found {
+        let _ = killpg(Pid::from_raw(group), Signal::SIGKILL);
+    }
+    left
 }
 
 /// Returns those of these processes that the search finds, also if they are just replacing their program.

@@ -17,7 +17,7 @@ use nix::sys::signal::{Signal, kill};
 use crate::apply::changed;
 use crate::hooks_under_fire::{ctl, wrote};
 use crate::reloading::reload;
-use crate::steps::{drain, undrain};
+use crate::steps::{drain, undrain, with_long_window};
 use crate::tasks::{TASK, worker};
 use crate::{three, with_script};
 
@@ -422,14 +422,15 @@ fn the_stand_in_ends_the_task_of_a_role_although_the_file_names_another_run_dire
 fn the_stand_in_kills_a_role_hook_that_still_runs_before_it_tells_the_end_of_the_role() {
     // The call without a role says whether the earlier one still holds its lock.
     let hook = "#!/bin/sh\n[ \"$1\" = role ] || exit 0\nd=$BOSS_RUN_DIRECTORY/..\nexec 9>\"$d/lock\"\n\
-        if flock -n 9; then echo \"${BOSS_ROLE:-none}\"; else echo beside; fi >>\"$d/roles\"\n\
-        [ \"$BOSS_ROLE\" != green ] || sleep 60\n";
+        if flock -w 1 9; then echo \"${BOSS_ROLE:-none}\"; else echo beside; fi >>\"$d/roles\"\n\
+        [ \"$BOSS_ROLE\" != green ] || { (sleep 60 &); sleep 60; }\n";
     // This call has ended, and left a daemon which only the next call may stop.
     let daemon = "#!/bin/sh\n[ \"$1\" = role ] || exit 0\nd=$BOSS_RUN_DIRECTORY/..\n\
         case $BOSS_ROLE in green) setsid sleep 60 >/dev/null 2>&1 & echo $! >\"$d/daemon\";;\n\
         *) grep -qs ') S' /proc/$(cat \"$d/daemon\")/stat && kill $(cat \"$d/daemon\") &&\n\
         echo runs >\"$d/found\"; :;; esac\n";
-    let mut plan = with_script(with_script(three(), "40-daemon", daemon), "50-role", hook);
+    let plan = with_script(with_script(three(), "40-daemon", daemon), "50-role", hook);
+    let mut plan = with_long_window(plan);
     plan.election = format!("{}\n{GREEN}", plan.election);
     // The boss does not have the role.
     plan.members[2].priority = 200;
