@@ -5,7 +5,6 @@ use std::io::{BufRead, BufReader, Read};
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use nix::unistd::Uid;
 use tempfile::TempDir;
 
 /// Returns a shell that runs this example with `run` in place of the run directory.
@@ -59,9 +58,12 @@ fn a_demote_fails_while_the_file_system_is_mounted_in_another_place() {
         ln -s "$(findmnt -no SOURCE shared)" device && mount --bind shared export || exit 3
         for urgent in 0 1; do BOSS_URGENT=$urgent sh hook demote 2>said && exit 4; done
         grep -q 'still mounted' said && umount export && sh hook demote"#;
-    let mut unshare = Command::new("unshare");
-    unshare.args(["--mount", "sh", "-c", script]).current_dir(home.path());
-    let status = Uid::effective().is_root().then(|| unshare.status().unwrap().code());
+    let alone = |script: &str| {
+        let mut unshare = Command::new("unshare");
+        unshare.args(["--mount", "sh", "-c", script]).current_dir(home.path());
+        unshare.status().unwrap().code()
+    };
+    let status = (alone("true") == Some(0)).then(|| alone(script));
     if matches!(status, None | Some(Some(2))) {
         return println!("SKIPPED the example for a mount: no loop device");
     }
