@@ -248,6 +248,17 @@ impl Holder {
         None
     }
 
+    /// Returns whether the kernel would remove the later addresses of its subnet with this one. The host's
+    /// own address is among them if it was set anew during the reign.
+    pub(super) fn may_take_others(&self, spot: Spot) -> bool {
+        spot.address.ip.is_ipv4()
+            && !spot.address.is_alone()
+            && self
+                .interfaces
+                .get(&spot.interface)
+                .is_some_and(|it| !(self.host.keeps_subnet)(&it.name))
+    }
+
     /// Returns whether the addresses should be set.
     fn acts(&self, now: Moment) -> bool {
         self.reign.is_some() && !self.permit.over_when_either(now)

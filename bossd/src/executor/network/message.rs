@@ -48,8 +48,6 @@ pub(super) struct FoundAddress {
     pub(super) address: VirtualIp,
     /// Whether bossd has set it. Before Linux 5.18, the kernel does not know.
     pub(super) is_ours: bool,
-    /// Another IPv4 address of the same subnet was set before it on the same interface.
-    pub(super) is_secondary: bool,
 }
 
 /// Returns the request for all interfaces. Its `number` is repeated in the answers.
@@ -93,6 +91,15 @@ pub(super) fn add(
 /// `ENODEV` if the interface is.
 pub(super) fn remove(number: u32, interface: u32, address: VirtualIp) -> Vec<u8> {
     request(DELETE_ADDRESS, ACKNOWLEDGE, number, &place(interface, address))
+}
+
+/// Returns the request to set the sysctl `promote_secondaries` of an interface. It also works where
+/// /proc/sys is read-only.
+pub(super) fn keep_subnet(number: u32, interface: u32, keeps: bool) -> Vec<u8> {
+    let setting = attribute(PROMOTE_SECONDARIES, &u32::from(keeps).to_ne_bytes());
+    let of_ipv4 = attribute(IPV4.into(), &attribute(IPV4_SETTINGS, &setting));
+    let header = [0, interface, 0, 0].map(u32::to_ne_bytes).concat();
+    request(SET_LINK, ACKNOWLEDGE, number, &[header, attribute(LINK_FAMILIES, &of_ipv4)].concat())
 }
 
 /// Reads the messages of one datagram, each with the number of the request that it answers. Others
@@ -157,9 +164,7 @@ fn read_address(body: &[u8]) -> Option<FoundAddress> {
         _ => IpAddr::from(<[u8; 16]>::try_from(ip).ok()?),
     };
     let is_ours = value(all, SET_BY) == Some(&[PROTOCOL][..]);
-    // The same bit has another meaning for IPv6.
-    let is_secondary = ip.is_ipv4() && *body.get(2)? & SECONDARY != 0;
-    Some(FoundAddress { interface, address: VirtualIp { ip, prefix }, is_ours, is_secondary })
+    Some(FoundAddress { interface, address: VirtualIp { ip, prefix }, is_ours })
 }
 
 /// The beginning of each request about an address.
@@ -235,6 +240,7 @@ const DUMP: u16 = 0x300;
 const NEW_LINK: u16 = 16;
 const DELETE_LINK: u16 = 17;
 const GET_LINK: u16 = 18;
+const SET_LINK: u16 = 19;
 const NEW_ADDRESS: u16 = 20;
 const DELETE_ADDRESS: u16 = 21;
 const GET_ADDRESS: u16 = 22;
@@ -244,6 +250,8 @@ const EVERYWHERE: u8 = 0;
 // From linux/if_link.h, if.h and if_arp.h.
 const LINK_ADDRESS: u16 = 1;
 const LINK_NAME: u16 = 3;
+const LINK_FAMILIES: u16 = 26;
+const IPV4_SETTINGS: u16 = 1;
 const IS_UP: u32 = 0x1;
 const IS_RUNNING: u32 = 0x40;
 const ETHERNET: u16 = 1;
@@ -256,9 +264,11 @@ const BROADCAST: u16 = 4;
 const LIFETIME: u16 = 6;
 const FLAGS: u16 = 8;
 const SET_BY: u16 = 11;
-const SECONDARY: u8 = 0x1;
 /// Use the address without asking whether another host has it.
 const NO_DETECTION: u32 = 0x2;
+
+// From linux/ip.h.
+const PROMOTE_SECONDARIES: u16 = 20;
 
 // From linux/socket.h.
 const ANY_FAMILY: u8 = 0;
@@ -317,7 +327,7 @@ mod tests {
     fn what_is_set_is_found_as_it_was_set() {
         for text in ["192.0.2.10/32", "192.0.2.10/24", "2001:db8::10/128", "2001:db8::10/64"] {
             let (interface, address) = (2, address(text));
-            let found = FoundAddress { interface, address, is_ours: true, is_secondary: false };
+            let found = FoundAddress { interface, address, is_ours: true };
             // The kernel tells about an address in the same format.
             let set = add(7, interface, address, &labelled("eth0:vip"));
             assert_eq!(read(&set), [(7, Message::Address(found))]);
@@ -354,17 +364,6 @@ mod tests {
         let end = |flags| read(&request(DONE, flags, 9, &[0; 4]));
         assert_eq!(end(0), [(9, Message::End)]);
         assert_eq!(end(INTERRUPTED), [(9, Message::End), (9, Message::Interrupted)]);
-    }
-
-    #[test]
-    fn the_second_address_of_a_subnet_is_known_as_such() {
-        let mut set = add(7, 2, address("192.0.2.10/24"), &AddressOptions::default());
-        set[HEADER + 2] = SECONDARY;
-        let is_secondary = |found: &(u32, Message)| match found {
-            (_, Message::Address(found)) => found.is_secondary,
-            _ => panic!("an address"),
-        };
-        assert!(read(&set).iter().all(is_secondary));
     }
 
     #[test]

@@ -76,6 +76,37 @@ fn an_address_of_a_reload_is_set_when_its_interface_appears() {
     service.agree_on(&boss);
 }
 
+/// After a restart of the network, a restored address can be there before the host's own one. The kernel
+/// removes all later addresses of a subnet with the first one.
+#[test]
+fn the_demote_leaves_an_address_of_the_host_that_was_set_after_the_virtual_one() {
+    if !allowed() {
+        return;
+    }
+    let mut service = Service::start(&service_plan(1, ""));
+    service.boss();
+    let (shared, own) = (IpAddr::from([198, 51, 100, 7]), IpAddr::from([198, 51, 100, 1]));
+    let config = service.node(0).config();
+    let more = format!("\n[[address]]\naddress = [\"{shared}/24\"]\n");
+    fs::write(&config, fs::read_to_string(&config).expect("ours") + &more).expect("ours");
+    service.client(0).reload(true).expect("it is valid");
+    let host = service.lan().host(0);
+    let addresses = || host.addresses().expect("our own host");
+    until("it is set", || addresses().contains(&shared).then_some(()));
+    let sysctl = |which: &str| format!("/proc/sys/net/ipv4/conf/{which}/promote_secondaries");
+    for which in ["all", "eth0"] {
+        host.within(|| fs::write(sysctl(which), "0")).expect("ours").expect("writable");
+    }
+    host.ip(&format!("address add {own}/24 dev eth0\n")).expect("our own host");
+    service.node(0).stop();
+    service.gone(0);
+    let host = service.lan().host(0);
+    let found = host.addresses().expect("our own host");
+    assert!(found.contains(&own) && !found.contains(&shared), "{found:?}");
+    let setting = host.within(|| fs::read_to_string(sysctl("eth0"))).expect("ours");
+    assert_eq!(setting.expect("readable"), "0\n");
+}
+
 #[test]
 fn a_declaration_by_hand_removes_the_addresses_of_a_dead_bossd() {
     if !allowed() {

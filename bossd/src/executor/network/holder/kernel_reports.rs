@@ -51,8 +51,7 @@ impl Holder {
         if result.is_ok() {
             self.found.retain(|found| spot_of(found) != spot);
             let Spot { interface, address } = spot;
-            let (is_ours, is_secondary) = (true, false);
-            self.found.push(FoundAddress { interface, address, is_ours, is_secondary });
+            self.found.push(FoundAddress { interface, address, is_ours: true });
         } else if result != Err(NO_ANSWER) && !(self.sets_again && self.has(spot)) {
             // One that was only to get other options is still there.
             self.ours.remove(&spot);
@@ -157,13 +156,8 @@ impl Holder {
     }
 
     fn concerns(&self, found: &FoundAddress) -> bool {
-        let is_in_subnet = |one: &BossAddress| {
-            !one.address.is_alone()
-                && self.interface_of(one).is_some_and(|it| it.number == found.interface)
-        };
         let ip = found.address.ip;
-        self.own == Some(ip)
-            || self.addresses.iter().any(|one| one.address.ip == ip || is_in_subnet(one))
+        self.own == Some(ip) || self.addresses.iter().any(|one| one.address.ip == ip)
     }
 
     /// Finds the interface of each address. From the beginning of a promote on, an address stays

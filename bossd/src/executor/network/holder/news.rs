@@ -2,12 +2,11 @@
 //! server needs, with what is wrong and the remedy.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::net::IpAddr;
 
 use control::model::VirtualAddress;
 use election::Moment;
 
-use super::{Holder, Spot, spot_of};
+use super::{Holder, spot_of};
 use crate::executor::network::boss_address::BossAddress;
 use crate::executor::network::message::{FoundAddress, Interface};
 use crate::executor::network::{NetworkNews, Placed};
@@ -146,7 +145,6 @@ impl Holder {
             .or_else(fights)
             .or_else(removed)
             .or_else(|| self.set_by_others(one, now))
-            .or_else(|| self.takes_others(one))
             .or_else(deaf)
     }
 
@@ -164,39 +162,5 @@ impl Holder {
              address of this server, use another one in [[address]]; else remove it (`ip address del \
              {address} dev {name}`), and change the configuration of that program"
         ))
-    }
-
-    /// Returns a text about an address whose removal would take others with it: the kernel then
-    /// removes all later ones of the same subnet.
-    fn takes_others(&self, one: &BossAddress) -> Option<String> {
-        let interface = self.interface_of(one)?;
-        let spot = Spot { interface: interface.number, address: one.address };
-        let is_later = |found: &&FoundAddress| {
-            found.interface == spot.interface
-                && found.is_secondary
-                && found.address.prefix == one.address.prefix
-                && is_same_subnet(found.address.ip, one.address.ip, one.address.prefix)
-        };
-        let is_first = |found: &FoundAddress| spot_of(found) == spot && !found.is_secondary;
-        let later = self.found.iter().find(is_later)?;
-        if !self.found.iter().any(is_first) || (self.host.keeps_subnet)(&interface.name) {
-            return None;
-        }
-        let (ip, name) = (later.address.ip, &interface.name);
-        Some(format!(
-            "when it is removed, the kernel removes {ip} as well, because that is in the same \
-             subnet: leave out the length of the prefix, or set the sysctl \
-             net.ipv4.conf.{name}.promote_secondaries to 1"
-        ))
-    }
-}
-
-fn is_same_subnet(one: IpAddr, other: IpAddr, prefix: u8) -> bool {
-    match (one, other) {
-        (IpAddr::V4(one), IpAddr::V4(other)) => {
-            let differing = (one.to_bits() ^ other.to_bits()).leading_zeros();
-            differing >= prefix.into()
-        }
-        _ => false,
     }
 }

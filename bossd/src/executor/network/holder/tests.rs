@@ -7,7 +7,7 @@ use crate::executor::network::NetworkNews;
 use crate::executor::network::frame::Mac;
 use crate::executor::network::message::Message;
 use crate::executor::network::neighbours::Claim;
-use host::{ALONE, Host, SUBNET, at, config, placed};
+use host::{ALONE, Host, at, config, placed};
 
 const OTHER: Mac = Mac([2, 0, 0, 0, 0, 9]);
 
@@ -322,21 +322,6 @@ fn after_a_reload_old_addresses_go_at_once_and_new_ones_come_when_they_are_recor
     assert_eq!(host.take_log(), ["+192.0.2.11"]);
     assert_eq!(host.remove(3), Ok(()));
     assert_eq!(host.take_log(), ["-192.0.2.10", "-192.0.2.11"]);
-}
-
-#[test]
-fn an_address_whose_removal_would_take_the_own_one_with_it_is_reported() {
-    let mut host = Host::acting(SUBNET);
-    assert_eq!(host.status("192.0.2.10/24").trouble, None, "the own one came first");
-    // Now the own address was set anew.
-    host.addresses.retain(|found| found.is_ours);
-    host.has("192.0.2.1/24", false);
-    host.addresses[1].is_secondary = true;
-    host.holder.handle_loss(host.now);
-    host.go();
-    let trouble = host.status("192.0.2.10/24").trouble.expect("it comes first");
-    assert!(trouble.contains("removes 192.0.2.1 as well"), "{trouble}");
-    assert!(trouble.contains("net.ipv4.conf.eth0.promote_secondaries"), "{trouble}");
 }
 
 #[test]

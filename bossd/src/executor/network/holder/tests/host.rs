@@ -13,7 +13,6 @@ use crate::executor::network::message::{FoundAddress, Interface, Message};
 use crate::executor::network::{NetworkConfig, NetworkNews, NetworkOrder, Placed};
 
 pub(super) const ALONE: &[&str] = &["192.0.2.10", "2001:db8::10"];
-pub(super) const SUBNET: &[&str] = &["192.0.2.10/24"];
 
 pub(super) struct Host {
     pub(super) holder: Holder,
@@ -70,7 +69,7 @@ impl Host {
     /// Adds an address to eth0.
     pub(super) fn has(&mut self, address: &str, is_ours: bool) {
         let address = address.parse().expect("an address");
-        self.addresses.push(FoundAddress { interface: 2, address, is_ours, is_secondary: false });
+        self.addresses.push(FoundAddress { interface: 2, address, is_ours });
     }
 
     pub(super) fn order(&mut self, order: NetworkOrder) {
@@ -147,7 +146,7 @@ impl Host {
         self.log.push(format!("{what}{}", spot.address.ip));
         self.addresses.retain(|found| spot_of(found) != spot);
         let Spot { interface, address } = spot;
-        let found = FoundAddress { interface, address, is_ours: true, is_secondary: false };
+        let found = FoundAddress { interface, address, is_ours: true };
         // The kernel also tells about changes that bossd has made.
         let message = if what == "+" {
             self.addresses.push(found);
