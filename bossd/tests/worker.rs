@@ -119,13 +119,17 @@ async fn a_check_that_ignores_sigterm_fails_before_it_is_killed() {
 
 /// A process title overwrites the environment.
 #[tokio::test]
-async fn a_child_without_the_environment_ends_with_the_run_if_it_has_the_process_group() {
-    let script = "env -i /bin/sh -c 'echo $$ >@/child; exec sleep 600' >/dev/null 2>&1 &
-                  until [ -s @/child ]; do sleep 0.01; done";
+async fn a_child_without_the_environment_ends_with_the_run_by_its_group_or_its_parent() {
+    // timeout has a process group of its own.
+    let script = "job='echo $$ >@/$0; exec sleep 600'; exec >/dev/null 2>&1
+                  env -i /bin/sh -c \"$job\" child &
+                  timeout 600 env -i setsid /bin/sh -c \"$job\" below &
+                  until [ -s @/child ] && [ -s @/below ]; do sleep 0.01; done";
     let mut worker =
         Worker::start(&shell("leaves", script, "interval = \"1h\"\ntimeout = \"30s\""));
     assert_eq!(worker.next().await.state, CheckState::Ok);
     assert!(!is_alive(&worker.pid("child").await));
+    assert!(!is_alive(&worker.pid("below").await));
 }
 
 #[tokio::test]

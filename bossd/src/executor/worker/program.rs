@@ -371,14 +371,18 @@ async fn end_left(
     forget_ended();
     let (mark, value) = &program.mark;
     let mut environs = Environs::of(mark, value);
-    let mut had_orphans = false;
+    let (mut had_orphans, mut seen) = (false, Vec::new());
     let search = async || {
         let mut orphans = orphans(spared);
         let mut found = environs.search(orphans.clone()).await;
         // A process title overwrites the environment.
         let known = [&*found.having, &environs.unread()].concat();
-        orphans.retain(|pid| !known.contains(pid) && is_in(*pid, group));
+        orphans.retain(|pid| !known.contains(pid) && (seen.contains(pid) || is_in(*pid, group)));
         found.having.extend(orphans);
+        // The kill makes orphans of their children, which the next search finds.
+        if !found.having.is_empty() {
+            seen.extend(ProgramTree::of_orphans(&found.having).pids());
+        }
         had_orphans |= !found.having.is_empty();
         found
     };

@@ -445,3 +445,23 @@ fn the_stand_in_kills_a_role_hook_that_still_runs_before_it_tells_the_end_of_the
     assert_eq!(next, "none");
     until("the call that stops the daemon", || wrote(&bed, first, "found").pop());
 }
+
+#[test]
+fn what_the_task_of_a_role_has_detached_ends_with_the_role_on_a_boss_that_has_tasks() {
+    let mut plan = harness::plan(&["alpha"]);
+    plan.election = format!("{}\n{GREEN}", plan.election);
+    let mut bed = Bed::prepare(&plan);
+    // Neither its environment nor its process group tells whose it is.
+    let task = Task::with_script(&bed, "(env -i setsid flock @.lock sleep 600 &); sleep 600");
+    let file = OpenOptions::new().append(true).open(bed.node(0).dir.join("node.toml"));
+    let of_boss = "[[task]]\nname = \"other\"\nevery = \"1h\"\nrun = [\"/bin/true\"]\n";
+    file.expect("there").write_all(of_boss.as_bytes()).expect("writable");
+    bed.start_all().expect("started");
+    let boss = bed.boss();
+    until("the detached process", || (!task.has_ended()).then_some(()));
+    let file = changed(&bed, &[(GREEN, "")]);
+    let (status, said) = ctl(&bed, 0, &["apply", file.to_str().expect("plain")]);
+    assert_eq!(status, Some(0), "{said}");
+    until("the end of the detached process", || task.has_ended().then_some(()));
+    bed.agree_on(&boss);
+}

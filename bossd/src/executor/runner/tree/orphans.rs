@@ -77,6 +77,10 @@ impl ProgramTree {
         Self(Family::of(&ProcessTree::look(), processes))
     }
 
+    pub fn pids(&self) -> impl Iterator<Item = i32> {
+        self.0.processes.iter().map(|process| process.pid)
+    }
+
     /// Asks these processes to end.
     pub fn terminate(&self) {
         signal(&self.0.processes, Signal::SIGTERM);

@@ -209,7 +209,7 @@ impl TaskContext {
                 left.extend(job.until(|schedule| schedule.left_of(whose)).await);
             }
             let config = shared.config.borrow().clone();
-            if let Some(config) = config.filter(|config| shared.may_end_detached(whose, config)) {
+            if let Some(config) = config {
                 left.extend(detached::end(whose, &config, &shared.spared).await);
             }
             let _ = shared.news.send(match whose {
@@ -230,14 +230,6 @@ impl TaskContext {
             job.until(|schedule| (!schedule.is_running()).then_some(())).await;
         }
         let _ = self.news.send(FromWorker::ReadersEnded);
-    }
-
-    /// What a task has detached from itself may belong to any task. So the end of a role must not end it
-    /// while tasks of the boss run.
-    fn may_end_detached(&self, whose: TasksOf, config: &Config) -> bool {
-        let is_boss = matches!(&*self.role.borrow(), Some((Role::Boss, _)));
-        let has_tasks = || config.tasks.iter().any(|task| TasksOf::Boss.include(&task.when));
-        whose == TasksOf::Boss || !is_boss || !has_tasks()
     }
 
     /// Carries out what an operator wants, and answers.
