@@ -87,7 +87,15 @@ fn the_package_stays_while_the_job_may_be_active() {
     let refused = machine.run("dpkg --purge boss 2>&1");
     assert!(!refused.success, "{}", refused.text);
     assert!(refused.text.contains("'bossd --clean-up --by-hand'"), "{}", refused.text);
-    machine.done("bossd --clean-up --by-hand && dpkg --purge boss");
+    // The same for an instance with another run directory.
+    machine.done(
+        "mkdir /etc/boss@web /run/web && cp /run/boss/acting /run/web/
+         printf '[node]\\r\\nrun-directory = \"/run/web\" # ours\\r\\n' >/etc/boss@web/node.toml
+         bossd --clean-up --by-hand",
+    );
+    let refused = machine.run("dpkg --purge boss 2>&1");
+    assert!(refused.text.contains("'bossd --clean-up --instance web'"), "{}", refused.text);
+    machine.done("rm -r /etc/boss@web && dpkg --purge boss");
 }
 
 /// Checks the installation with systemd and dpkg.
