@@ -25,8 +25,8 @@ fn a_cron_job_runs_only_on_the_boss_and_an_urgent_demote_kills_it_with_its_child
     assert!(hook("promote").success());
     assert_eq!(says(), b"ran\n");
 
-    // Its child does not have the lock, like each child of a Python program.
-    let job = "sh -c 'echo started; sleep 20; echo survived' 9>&-; true";
+    // It closes the files that it has inherited, as ssh does.
+    let job = "exec 9>&-; sh -c 'echo started; sleep 20; echo survived'; true";
     let mut starter = example("on-boss", run.path());
     let mut job = starter.args(["sh", "-c", job]).stdout(Stdio::piped()).spawn().unwrap();
     let (mut output, mut text) = (BufReader::new(job.stdout.take().unwrap()), String::new());

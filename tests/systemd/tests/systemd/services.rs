@@ -108,6 +108,8 @@ fn with_nginx(machine: &Machine) {
          systemctl daemon-reload
          systemctl add-wants --quiet boss.target nginx.service"
     ));
+    // A drop-in with the same name would hide the one of the generator.
+    assert_eq!(machine.property("nginx.service", "IgnoreOnIsolate"), "yes");
 }
 
 /// Returns the longest time that a call of the target's hook took, in milliseconds.
