@@ -248,15 +248,12 @@ impl Holder {
         None
     }
 
-    /// Returns whether the kernel would remove the later addresses of its subnet with this one. The host's
-    /// own address is among them if it was set anew during the reign.
-    pub(super) fn may_take_others(&self, spot: Spot) -> bool {
-        spot.address.ip.is_ipv4()
-            && !spot.address.is_alone()
-            && self
-                .interfaces
-                .get(&spot.interface)
-                .is_some_and(|it| !(self.host.keeps_subnet)(&it.name))
+    /// Returns the name of the interface if the kernel would remove the later addresses of the subnet with
+    /// this one. The host's own address is among them if it was set anew during the reign.
+    pub(super) fn interface_at_risk(&self, spot: Spot) -> Option<String> {
+        let name = &self.interfaces.get(&spot.interface)?.name;
+        let has_subnet = spot.address.ip.is_ipv4() && !spot.address.is_alone();
+        (has_subnet && !(self.host.keeps_subnet)(name)).then(|| name.clone())
     }
 
     /// Returns whether the addresses should be set.

@@ -93,10 +93,10 @@ pub(super) fn remove(number: u32, interface: u32, address: VirtualIp) -> Vec<u8>
     request(DELETE_ADDRESS, ACKNOWLEDGE, number, &place(interface, address))
 }
 
-/// Returns the request to set the sysctl `promote_secondaries` of an interface. It also works where
+/// Returns the request to switch on the sysctl `promote_secondaries` of an interface. It also works where
 /// /proc/sys is read-only.
-pub(super) fn keep_subnet(number: u32, interface: u32, keeps: bool) -> Vec<u8> {
-    let setting = attribute(PROMOTE_SECONDARIES, &u32::from(keeps).to_ne_bytes());
+pub(super) fn keep_subnet(number: u32, interface: u32) -> Vec<u8> {
+    let setting = attribute(PROMOTE_SECONDARIES, &1_u32.to_ne_bytes());
     let of_ipv4 = attribute(IPV4.into(), &attribute(IPV4_SETTINGS, &setting));
     let header = [0, interface, 0, 0].map(u32::to_ne_bytes).concat();
     request(SET_LINK, ACKNOWLEDGE, number, &[header, attribute(LINK_FAMILIES, &of_ipv4)].concat())

@@ -12,9 +12,9 @@ use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, poll};
 use nix::sys::eventfd::EventFd;
 use tokio::sync::mpsc::UnboundedSender;
-use tracing::debug;
+use tracing::{debug, info};
 
-use super::holder::{Holder, KernelStep, Spot};
+use super::holder::{Holder, KernelStep};
 use super::host::HostFiles;
 use super::kernel::Kernel;
 use super::message;
@@ -101,8 +101,17 @@ impl NetworkThread {
                 self.holder.handle_list(clock::now(), listed);
             }
             KernelStep::Remove(spot) => {
-                let may_take_others = self.holder.may_take_others(spot);
-                let result = self.kernel().and_then(|kernel| remove(kernel, spot, may_take_others));
+                // The setting stays, because another bossd on this host may rely on it right now.
+                if let Some(name) = self.holder.interface_at_risk(spot) {
+                    let write = |number| message::keep_subnet(number, spot.interface);
+                    if self.kernel().and_then(|kernel| kernel.ask(write)).is_ok() {
+                        info!(
+                            "promote_secondaries of {name} is on now, so that its other addresses stay"
+                        );
+                    }
+                }
+                let write = |number| message::remove(number, spot.interface, spot.address);
+                let result = self.kernel().and_then(|kernel| kernel.ask(write));
                 self.holder.handle_removed(clock::now(), spot, result);
             }
             KernelStep::Set(spot, options) => {
@@ -157,18 +166,6 @@ impl NetworkThread {
             self.holder.handle_claim(now, &claim);
         }
     }
-}
-
-/// Removes an address. If that `may_take_others` with it, the kernel is told meanwhile to keep them.
-fn remove(kernel: &mut Kernel, spot: Spot, may_take_others: bool) -> Result<(), Errno> {
-    let keep = |keeps| move |number| message::keep_subnet(number, spot.interface, keeps);
-    // The address must go in any case.
-    let is_kept = may_take_others && kernel.ask(keep(true)).is_ok();
-    let removed = kernel.ask(|number| message::remove(number, spot.interface, spot.address));
-    if is_kept {
-        let _ = kernel.ask(keep(false));
-    }
-    removed
 }
 
 /// Returns the time limit for poll(2) in milliseconds, rounded up, so that the thread does not wake
