@@ -21,9 +21,15 @@ struct UnitFiles {
     root: PathBuf,
     /// By the name of the unit, template or prefix, and then by that of the drop-in. The unit's own file
     /// has an empty name there.
-    settings: BTreeMap<String, BTreeMap<String, Vec<Setting>>>,
+    settings: BTreeMap<String, BTreeMap<String, UnitFile>>,
     /// The real name for each alias. Only that one has a control group.
     aliases: BTreeMap<String, String>,
+}
+
+struct UnitFile {
+    /// Its position among the [`PLACES`].
+    place: usize,
+    settings: Vec<Setting>,
 }
 
 /// One of the [`KEYS`] with its value.
@@ -35,7 +41,7 @@ impl UnitFiles {
         let mut settings: BTreeMap<_, BTreeMap<_, _>> = BTreeMap::new();
         let places = PLACES.iter().filter_map(|place| fs::canonicalize(root.join(place)).ok());
         let places: Vec<_> = places.collect();
-        for place in PLACES.map(|place| root.join(place)) {
+        for (position, place) in PLACES.iter().map(|place| root.join(place)).enumerate() {
             for file in with_drop_ins(&place) {
                 let name = file.strip_prefix(&place).unwrap_or(&file).to_string_lossy();
                 // A file hides those of the same name in later places.
@@ -49,7 +55,8 @@ impl UnitFiles {
                 }
                 if drop_in.is_empty() || file.extension().is_some_and(|kind| kind == "conf") {
                     let of_unit = settings.entry(unit.to_owned()).or_default();
-                    of_unit.insert(drop_in.to_owned(), settings_in(&file)?);
+                    let read = UnitFile { place: position, settings: settings_in(&file)? };
+                    of_unit.insert(drop_in.to_owned(), read);
                 }
             }
         }
@@ -165,11 +172,15 @@ impl UnitFiles {
         let (name, instance, kind) = split(unit);
         let template = (!instance.is_empty()).then(|| format!("{name}@.{kind}"));
         let prefixes = name.match_indices('-').map(|(at, _)| format!("{}.{kind}", &name[..=at]));
-        // A file hides a less specific one of the same name.
         let owners = prefixes.chain(template).chain([unit.to_owned()]);
-        let mut files = BTreeMap::new();
-        files.extend(owners.filter_map(|owner| self.settings.get(&owner)).flatten());
-        let settings = files.into_values().flatten();
+        let mut files: BTreeMap<_, &UnitFile> = BTreeMap::new();
+        for (name, file) in owners.filter_map(|owner| self.settings.get(&owner)).flatten() {
+            // A file hides a less specific one of the same name, except a drop-in in an earlier place.
+            if name.is_empty() || files.get(name).is_none_or(|other| file.place <= other.place) {
+                files.insert(name, file);
+            }
+        }
+        let settings = files.into_values().flat_map(|file| &file.settings);
         let values = settings.filter(|(name, _)| *name == key).map(|(_, value)| value);
         let words = values.flat_map(|value| value.split_whitespace());
         words.map(|word| with_specifiers(word, unit)).collect()
@@ -190,7 +201,8 @@ fn real_name(file: &Path, unit: &str, places: &[PathBuf]) -> Option<String> {
     let target = file.parent()?.join(fs::read_link(file).ok()?);
     let place = fs::canonicalize(target.parent()?).ok()?;
     let real = target.file_name()?.to_str()?.replace("@.", &format!("@{}.", split(unit).1));
-    (is_unit(&real) && real != unit && places.contains(&place)).then_some(real)
+    (is_unit(&real) && real != unit && places.iter().any(|it| place.starts_with(it)))
+        .then_some(real)
 }
 
 /// Returns the name, the instance and the type of a unit.

@@ -53,7 +53,7 @@ fn drop_ins_of_aliases_and_prefixes_count_and_specifiers_are_replaced() {
         ("/usr/lib/systemd/system/mariadb.service", ""),
         ("mysql.service.d/boss.conf", PART),
         ("shop-.service.d/boss.conf", PART),
-        ("shop-web-a.service", ""),
+        ("/usr/lib/systemd/system/shop-web-a.service.d/boss.conf", ""),
         ("shopping.service", ""),
         ("shop-replica.service.d/boss.conf", ""),
         ("/opt/nginx.service", PART),
