@@ -137,12 +137,12 @@ pub(super) async fn end_role_hooks(run_directory: &Path) -> Vec<i32> {
         return found;
     }
     tell_of_kill(&found);
-    let left = kill_trees(found.clone(), Spared::default()).await;
-    // Another process has adopted the orphans of the hook. An error means that there are none.
-    for group in found {
-        let _ = killpg(Pid::from_raw(group), Signal::SIGKILL);
+    // From here on they start nothing. Another process has adopted their orphans.
+    for group in &found {
+        let _ = killpg(Pid::from_raw(*group), Signal::SIGSTOP);
     }
-    left
+    let is_member = |pid: &i32| ProcStat::of(*pid).group().is_some_and(|it| found.contains(&it));
+    kill_trees(suspects().filter(is_member).collect(), Spared::default()).await
 }
 
 /// Returns those of these processes that the search finds, also if they are just replacing their program.

@@ -374,6 +374,12 @@ async fn end_left(
     let (mut had_orphans, mut seen) = (false, Vec::new());
     let search = async || {
         let mut orphans = orphans(spared);
+        // If a process dies during the first walk, its children are found by the second one.
+        if !seen.is_empty() {
+            orphans.extend(self::orphans(spared));
+            orphans.sort_unstable();
+            orphans.dedup();
+        }
         let mut found = environs.search(orphans.clone()).await;
         // A process title overwrites the environment.
         let known = [&*found.having, &environs.unread()].concat();

@@ -422,7 +422,7 @@ fn the_stand_in_ends_the_task_of_a_role_although_the_file_names_another_run_dire
 fn the_stand_in_kills_a_role_hook_that_still_runs_before_it_tells_the_end_of_the_role() {
     // The call without a role says whether the earlier one still holds its lock.
     let hook = "#!/bin/sh\n[ \"$1\" = role ] || exit 0\nd=$BOSS_RUN_DIRECTORY/..\nexec 9>\"$d/lock\"\n\
-        if flock -w 1 9; then echo \"${BOSS_ROLE:-none}\"; else echo beside; fi >>\"$d/roles\"\n\
+        if flock -n 9; then echo \"${BOSS_ROLE:-none}\"; else echo beside; fi >>\"$d/roles\"\n\
         [ \"$BOSS_ROLE\" != green ] || { (sleep 60 &); sleep 60; }\n";
     // This call has ended, and left a daemon which only the next call may stop.
     let daemon = "#!/bin/sh\n[ \"$1\" = role ] || exit 0\nd=$BOSS_RUN_DIRECTORY/..\n\
@@ -454,14 +454,21 @@ fn what_the_task_of_a_role_has_detached_ends_with_the_role_on_a_boss_that_has_ta
     // Neither its environment nor its process group tells whose it is.
     let task = Task::with_script(&bed, "(env -i setsid flock @.lock sleep 600 &); sleep 600");
     let file = OpenOptions::new().append(true).open(bed.node(0).dir.join("node.toml"));
-    let of_boss = "[[task]]\nname = \"other\"\nevery = \"1h\"\nrun = [\"/bin/true\"]\n";
+    // This orphan has the process group of a task that goes on.
+    let kept = Task { files: bed.dir().join("kept") };
+    let of_boss = format!(
+        "[[task]]\nname = \"other\"\nevery = \"1h\"\n\
+         run = [\"/bin/sh\", \"-c\", \"(env -i flock {}.lock sleep 600 &); sleep 600\"]\n",
+        kept.files.display()
+    );
     file.expect("there").write_all(of_boss.as_bytes()).expect("writable");
     bed.start_all().expect("started");
     let boss = bed.boss();
-    until("the detached process", || (!task.has_ended()).then_some(()));
+    until("the detached processes", || (!task.has_ended() && !kept.has_ended()).then_some(()));
     let file = changed(&bed, &[(GREEN, "")]);
     let (status, said) = ctl(&bed, 0, &["apply", file.to_str().expect("plain")]);
     assert_eq!(status, Some(0), "{said}");
     until("the end of the detached process", || task.has_ended().then_some(()));
     bed.agree_on(&boss);
+    assert!(!kept.has_ended(), "it belongs to the boss");
 }

@@ -1,6 +1,10 @@
 //! Ends what tasks of the boss or of a role have detached from themselves. Such a process may have its
 //! own session and another environment, as after su(1). It must not act beside the next server.
 
+use std::collections::BTreeSet;
+
+use nix::unistd::{Pid, getpgid};
+
 use super::environment::MARK;
 use crate::config::Config;
 use crate::executor::environs::Environs;
@@ -20,7 +24,8 @@ pub(super) async fn end(whose: TasksOf, config: &Config, spared: &Spared) -> Vec
     [usual, unknown].concat()
 }
 
-/// Kills these orphans, except those that are known to belong to a check or another task.
+/// Kills these orphans, except those that are known to belong to a check or another task: by their own
+/// environment, or by that of the leader of their process group.
 async fn end_among(
     mut found: Vec<i32>,
     whose: TasksOf,
@@ -29,17 +34,19 @@ async fn end_among(
 ) -> Vec<i32> {
     let checks = config.checks.iter().map(|check| (OF_CHECKS, &check.name));
     let others = config.tasks.iter().filter(|task| !whose.include(&task.when));
-    let mut unread = Vec::new();
+    let leader = |pid: i32| getpgid(Some(Pid::from_raw(pid))).map_or(pid, Pid::as_raw);
+    let mut held: Vec<i32> = Vec::new();
     for (mark, name) in checks.chain(others.map(|task| (MARK, &task.name))) {
         if found.is_empty() {
             break;
         }
         let mut environs = Environs::of(mark, name);
-        let known = environs.search(found.clone()).await.having;
+        let mut asked: BTreeSet<_> = found.iter().flat_map(|pid| [*pid, leader(*pid)]).collect();
         // Each search would wait for them again.
-        unread.extend(environs.held());
-        found.retain(|pid| !known.contains(pid) && !unread.contains(pid));
+        asked.retain(|pid| !held.contains(pid));
+        let known = environs.search(asked.into_iter().collect()).await.having;
+        held.extend(environs.held());
+        found.retain(|pid| !known.contains(pid) && !known.contains(&leader(*pid)));
     }
-    found.append(&mut unread);
     if found.is_empty() { found } else { ProgramTree::of_orphans(&found).kill(spared).await }
 }
