@@ -454,11 +454,11 @@ fn what_the_task_of_a_role_has_detached_ends_with_the_role_on_a_boss_that_has_ta
     // Neither its environment nor its process group tells whose it is.
     let task = Task::with_script(&bed, "(env -i setsid flock @.lock sleep 600 &); sleep 600");
     let file = OpenOptions::new().append(true).open(bed.node(0).dir.join("node.toml"));
-    // This orphan has the process group of a task that goes on.
+    // This orphan has the process group of a task that goes on, and that shows no variable itself.
     let kept = Task { files: bed.dir().join("kept") };
     let of_boss = format!(
         "[[task]]\nname = \"other\"\nevery = \"1h\"\n\
-         run = [\"/bin/sh\", \"-c\", \"(env -i flock {}.lock sleep 600 &); sleep 600\"]\n",
+         run = [\"/bin/sh\", \"-c\", \"(env -i flock {}.lock sleep 600 &); exec env -i sleep 600\"]\n",
         kept.files.display()
     );
     file.expect("there").write_all(of_boss.as_bytes()).expect("writable");

@@ -13,40 +13,116 @@ use crate::executor::runner::tree::{Spared, reap_adopted};
 use crate::executor::worker::blocked::unknown_orphans;
 use crate::executor::worker::program::OF_CHECKS;
 
-/// Kills all orphans of this process that no other program has started. Call this when these tasks have
-/// ended. Returns the processes that have survived SIGKILL.
-pub(super) async fn end(whose: TasksOf, config: &Config, spared: &Spared) -> Vec<i32> {
-    reap_adopted(spared);
-    // The search may hang at the unknown ones again, so the others do not wait for it.
-    let [usual, unknown] =
-        [orphans(spared), unknown_orphans()].map(|found| end_among(found, whose, config, spared));
-    let (usual, unknown) = tokio::join!(usual, unknown);
-    [usual, unknown].concat()
+/// The checks and tasks that go on.
+pub(super) struct Others {
+    /// The variable of each, with its value.
+    marks: Vec<(&'static str, String)>,
+    /// The process groups of the tasks that run. A process title may hide their variable.
+    groups: Vec<u32>,
 }
 
-/// Kills these orphans, except those that are known to belong to a check or another task: by their own
-/// environment, or by that of the leader of their process group.
-async fn end_among(
-    mut found: Vec<i32>,
-    whose: TasksOf,
-    config: &Config,
-    spared: &Spared,
-) -> Vec<i32> {
-    let checks = config.checks.iter().map(|check| (OF_CHECKS, &check.name));
-    let others = config.tasks.iter().filter(|task| !whose.include(&task.when));
-    let leader = |pid: i32| getpgid(Some(Pid::from_raw(pid))).map_or(pid, Pid::as_raw);
-    let mut held: Vec<i32> = Vec::new();
-    for (mark, name) in checks.chain(others.map(|task| (MARK, &task.name))) {
-        if found.is_empty() {
-            break;
-        }
-        let mut environs = Environs::of(mark, name);
-        let mut asked: BTreeSet<_> = found.iter().flat_map(|pid| [*pid, leader(*pid)]).collect();
-        // Each search would wait for them again.
-        asked.retain(|pid| !held.contains(pid));
-        let known = environs.search(asked.into_iter().collect()).await.having;
-        held.extend(environs.held());
-        found.retain(|pid| !known.contains(pid) && !known.contains(&leader(*pid)));
+impl Others {
+    pub(super) fn than(whose: TasksOf, config: &Config, groups: Vec<u32>) -> Self {
+        let checks = config.checks.iter().map(|check| (OF_CHECKS, check.name.clone()));
+        let tasks = config.tasks.iter().filter(|task| !whose.include(&task.when));
+        let marks = checks.chain(tasks.map(|task| (MARK, task.name.clone()))).collect();
+        Self { marks, groups }
     }
-    if found.is_empty() { found } else { ProgramTree::of_orphans(&found).kill(spared).await }
+
+    /// Returns these orphans, except those that are known to belong to one of the others: by their process
+    /// group, by their own environment, or by that of the leader of their group.
+    async fn not_of_these(&self, mut found: Vec<i32>) -> Vec<i32> {
+        let leader = |pid: i32| getpgid(Some(Pid::from_raw(pid))).map_or(pid, Pid::as_raw);
+        found.retain(|pid| !self.groups.contains(&leader(*pid).cast_unsigned()));
+        let mut held: Vec<i32> = Vec::new();
+        // A leader is read only if that is needed, because the kernel may hold it.
+        for witness in [|pid| pid, leader] {
+            for (mark, name) in &self.marks {
+                let mut asked: BTreeSet<_> = found.iter().copied().map(witness).collect();
+                // Each search would wait for them again.
+                asked.retain(|pid| !held.contains(pid));
+                let mut environs = Environs::of(mark, name);
+                let known = environs.search(asked.into_iter().collect()).await.having;
+                held.extend(environs.held());
+                found.retain(|pid| !known.contains(&witness(*pid)));
+            }
+        }
+        found
+    }
+}
+
+/// Kills all orphans of this process that none of the `others` has started. Call this when the tasks have
+/// ended. Returns the processes that have survived SIGKILL.
+pub(super) async fn end(others: &Others, spared: &Spared) -> Vec<i32> {
+    reap_adopted(spared);
+    let mut seen = Vec::new();
+    // During the search, an orphan may start a daemon and end. The next pass finds that daemon.
+    for _ in 0..MOST_PASSES {
+        // The search may hang at the unknown ones again, so the others do not wait for it.
+        let [usual, unknown] = [orphans(spared), unknown_orphans()].map(|mut found| {
+            found.retain(|pid| !seen.contains(pid));
+            seen.extend_from_slice(&found);
+            end_among(found, others, spared)
+        });
+        let (usual, unknown) = tokio::join!(usual, unknown);
+        let is_quiet = usual.is_none() && unknown.is_none();
+        let left: Vec<_> = usual.into_iter().chain(unknown).flatten().collect();
+        if is_quiet || !left.is_empty() {
+            return left;
+        }
+    }
+    Vec::new()
+}
+
+/// Returns the survivors, or `None` if there was nothing to kill.
+async fn end_among(found: Vec<i32>, others: &Others, spared: &Spared) -> Option<Vec<i32>> {
+    let found = others.not_of_these(found).await;
+    if found.is_empty() { None } else { Some(ProgramTree::of_orphans(&found).kill(spared).await) }
+}
+
+/// Other tasks may make new orphans without end, and a demote cannot wait for that.
+const MOST_PASSES: usize = 3;
+
+#[cfg(test)]
+mod tests {
+    use std::io::{BufRead, BufReader, Write};
+    use std::pin::pin;
+    use std::process::{Command, Stdio};
+    use std::task::Poll;
+
+    use super::*;
+    use crate::executor::runner::tree::{Watched, become_subreaper};
+    use crate::testing::alone;
+
+    #[test]
+    fn an_orphan_that_becomes_a_daemon_during_the_search_ends_too() {
+        alone(|| {
+            become_subreaper().expect("Linux");
+            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+            runtime.expect("a runtime").block_on(detach_during_the_search());
+        });
+    }
+
+    async fn detach_during_the_search() {
+        let mut orphan = Command::new("/bin/sh")
+            .args(["-c", "read go; setsid /bin/sh -c 'echo $$; exec sleep 60' &"])
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .spawn()
+            .expect("a shell");
+        // Each search has a thread. Among so many, the caller has to wait for one.
+        let marks = (0..200).map(|number| (OF_CHECKS, number.to_string())).collect();
+        let (others, spared) = (Others { marks, groups: Vec::new() }, Spared::default());
+        let mut ending = pin!(end(&others, &spared));
+        let first = std::future::poll_fn(|cx| Poll::Ready(ending.as_mut().poll(cx))).await;
+        assert!(first.is_pending());
+        orphan.stdin.take().expect("piped").write_all(b"go\n").expect("it lives");
+        let mut line = String::new();
+        let output = orphan.stdout.take().expect("piped");
+        BufReader::new(output).read_line(&mut line).expect("it writes");
+        let daemon = Watched::of(line.trim().parse().expect("a number")).expect("it sleeps");
+        orphan.wait().expect("our child");
+        let left = ending.await;
+        assert!(!daemon.lives() || left == [daemon.pid()], "it has escaped");
+    }
 }

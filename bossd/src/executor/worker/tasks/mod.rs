@@ -210,7 +210,10 @@ impl TaskContext {
             }
             let config = shared.config.borrow().clone();
             if let Some(config) = config {
-                left.extend(detached::end(whose, &config, &shared.spared).await);
+                let jobs: Vec<_> = shared.jobs.borrow().values().cloned().collect();
+                let groups = jobs.iter().filter_map(|job| job.look(|it| it.main_beside(whose)));
+                let others = detached::Others::than(whose, &config, groups.collect());
+                left.extend(detached::end(&others, &shared.spared).await);
             }
             let _ = shared.news.send(match whose {
                 TasksOf::Boss => FromWorker::TasksOfBossEnded { epoch, left },

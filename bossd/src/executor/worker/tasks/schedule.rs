@@ -220,6 +220,11 @@ impl Schedule {
         self.present.as_ref()?.main
     }
 
+    /// Returns the main process of a run that goes on when these tasks end.
+    pub(super) fn main_beside(&self, whose: TasksOf) -> Option<u32> {
+        self.main().filter(|_| !self.is_of(whose))
+    }
+
     fn end_run(&mut self, how: StopManner) {
         if let Some(run) = &mut self.present {
             run.end = run.end.max(Some(how));
