@@ -169,12 +169,8 @@ impl UnitFiles {
 
     /// Returns the words that a unit, its template and the drop-ins for its prefixes assign to a key.
     fn words(&self, unit: &str, key: &str) -> Vec<String> {
-        let (name, instance, kind) = split(unit);
-        let template = (!instance.is_empty()).then(|| format!("{name}@.{kind}"));
-        let prefixes = name.match_indices('-').map(|(at, _)| format!("{}.{kind}", &name[..=at]));
-        let owners = prefixes.chain(template).chain([unit.to_owned()]);
         let mut files: BTreeMap<_, &UnitFile> = BTreeMap::new();
-        for (name, file) in owners.filter_map(|owner| self.settings.get(&owner)).flatten() {
+        for (name, file) in owners(unit).iter().filter_map(|it| self.settings.get(it)).flatten() {
             // A file hides a less specific one of the same name, except a drop-in in an earlier place.
             if name.is_empty() || files.get(name).is_none_or(|other| file.place <= other.place) {
                 files.insert(name, file);
@@ -184,6 +180,19 @@ impl UnitFiles {
         let values = settings.filter(|(name, _)| *name == key).map(|(_, value)| value);
         let words = values.flat_map(|value| value.split_whitespace());
         words.map(|word| with_specifiers(word, unit)).collect()
+    }
+}
+
+/// Returns the names whose files apply to a unit. Of two drop-ins with one name, systemd takes the later one.
+fn owners(unit: &str) -> Vec<String> {
+    let (name, instance, kind) = split(unit);
+    let prefixes: Vec<_> = name.match_indices('-').map(|(at, _)| &name[..=at]).collect();
+    let forms = |name: &str| [format!("{name}@.{kind}"), format!("{name}@{instance}.{kind}")];
+    let plain = prefixes.iter().map(|prefix| format!("{prefix}.{kind}"));
+    if unit.contains('@') {
+        prefixes.iter().copied().flat_map(forms).chain(plain).chain(forms(name)).collect()
+    } else {
+        plain.chain([unit.to_owned()]).collect()
     }
 }
 

@@ -79,6 +79,27 @@ fn drop_ins_of_aliases_and_prefixes_count_and_specifiers_are_replaced() {
 }
 
 #[test]
+fn the_template_and_the_instance_of_a_prefix_have_drop_ins_too() {
+    let root = host(&[
+        ("shop-web@.service", ""),
+        ("shop-web.service", ""),
+        ("shop-@.service.d/boss.conf", PART),
+        ("mail-in@.service", ""),
+        ("mail-@web.service.d/boss.conf", "[Unit]\nPartOf=boss@web.target\n"),
+    ]);
+    assert_eq!(found(&root, "boss.target"), ["shop-web@.service"]);
+    assert_eq!(found(&root, "boss@web.target"), ["mail-in@web.service"]);
+}
+
+#[test]
+fn a_link_into_a_subdirectory_of_systemd_is_an_alias() {
+    let root = host(&[("own/real.service", ""), ("alias.service.d/boss.conf", PART)]);
+    let link = root.path().join("etc/systemd/system/alias.service");
+    symlink("own/real.service", link).expect("writable");
+    assert_eq!(found(&root, "boss.target"), ["alias.service", "real.service"]);
+}
+
+#[test]
 fn what_a_target_starts_follows_it_with_what_that_triggers_or_delegates() {
     let root = host(&[
         ("boss.target.wants/backup.timer", ""),
