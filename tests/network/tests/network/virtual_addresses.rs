@@ -103,6 +103,8 @@ fn the_demote_leaves_an_address_of_the_host_that_was_set_after_the_virtual_one()
     let host = service.lan().host(0);
     let found = host.addresses().expect("our own host");
     assert!(found.contains(&own) && !found.contains(&shared), "{found:?}");
+    let setting = host.within(|| fs::read_to_string(sysctl("eth0"))).expect("ours");
+    assert_eq!(setting.expect("readable"), "1\n", "another instance may rely on it");
     service.logged(0, "promote_secondaries of eth0 is on now");
 }
 
