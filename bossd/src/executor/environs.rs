@@ -4,6 +4,7 @@
 
 mod loading;
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -38,6 +39,8 @@ pub(super) struct Environs {
     question: Arc<EnvironQuestion>,
     held: Vec<i32>,
     loading: Loading,
+    /// Among orphans: the processes of the last search that had the variable or were ending.
+    met: Option<BTreeSet<i32>>,
     gave_up: bool,
     /// How often the search may still stay at a process for `PATIENCE`, if it does not sleep.
     delays_left: u64,
@@ -56,15 +59,17 @@ struct EnvironQuestion {
 pub(super) struct ProcessesFound {
     /// The processes that have the variable.
     pub having: Vec<i32>,
-    /// A process is just being started or replaces its program, so its environment is not known. The
-    /// search has to be repeated. After a limited time, this is `false`.
-    pub loading: bool,
+    /// A process is just being started or replaces its program, so its environment is not known. That
+    /// counts for a limited time. [`Environs::among_orphans`] has more reasons.
+    pub must_repeat: bool,
 }
 
 #[derive(Debug)]
 enum EnvironAnswer {
     Has(i32),
     Loading(InExec),
+    /// It ends or has ended, so its environment is lost.
+    Ends(i32),
 }
 
 impl Environs {
@@ -89,6 +94,7 @@ impl Environs {
             question: Arc::new(EnvironQuestion { proc: proc.to_owned(), wanted, is_start }),
             held: Vec::new(),
             loading: Loading::default(),
+            met: None,
             gave_up: false,
             delays_left: MOST_DELAYS,
         }
@@ -99,15 +105,23 @@ impl Environs {
         Self { delays_left: DELAYS_IN_A_HURRY, ..self }
     }
 
+    /// Makes this a search that misses no daemon among the orphans of this process, if each search gets the
+    /// present ones. It must be repeated after each new process that has the variable or has ended unread,
+    /// because that may have started another one. Among all processes of a host, this would never end.
+    pub(super) fn among_orphans(self) -> Self {
+        Self { met: Some(BTreeSet::new()), loading: Loading::of_all_new(), ..self }
+    }
+
     /// Searches these processes, except those that were skipped before. A process that has ended or
     /// may not be read has no environment.
     pub(super) async fn search(&mut self, mut pids: Vec<i32>) -> ProcessesFound {
-        let (mut having, mut in_exec) = (Vec::new(), Vec::new());
+        let (mut having, mut in_exec, mut ending) = (Vec::new(), Vec::new(), Vec::new());
         let unread = self.unread();
         pids.retain(|pid| !unread.contains(pid));
         let mut take = |answer| match answer {
             EnvironAnswer::Has(pid) => having.push(pid),
             EnvironAnswer::Loading(process) => in_exec.push(process),
+            EnvironAnswer::Ends(pid) => ending.push(pid),
         };
         while !pids.is_empty() && self.held.len() < MOST_HELD {
             let Some(at) = self.ask(&pids, &mut take).await else { break };
@@ -115,8 +129,13 @@ impl Environs {
             pids.drain(..=at);
         }
         self.gave_up |= self.held.len() >= MOST_HELD && !pids.is_empty();
-        let loading = self.loading.see(clock::now(), &having, &in_exec);
-        ProcessesFound { having, loading }
+        let mut must_repeat = self.loading.see(clock::now(), &having, &in_exec);
+        if let Some(before) = &mut self.met {
+            let met = ending.into_iter().chain(having.iter().copied()).collect::<BTreeSet<_>>();
+            must_repeat |= !met.is_subset(before);
+            *before = met;
+        }
+        ProcessesFound { having, must_repeat }
     }
 
     /// Returns whether processes remain unread because too many were skipped.
@@ -153,7 +172,7 @@ impl Environs {
             loop {
                 match question.ask_about(pid) {
                     Some(EnvironAnswer::Loading(_)) => {}
-                    answer => return answer.is_some(),
+                    answer => return matches!(answer, Some(EnvironAnswer::Has(_))),
                 }
                 thread::sleep((begun.elapsed() / 8).clamp(SHORTEST_PAUSE, LONGEST_PAUSE));
             }
@@ -233,8 +252,13 @@ impl EnvironQuestion {
         let is_cut = !stat.has_ended() && !stat.confirms(&environment);
         // Processes that have ended and kernel threads have no program either.
         let loading = (is_new || is_cut) && fs::read_link(self.path(pid, "exe")).is_ok();
-        let in_exec = || InExec { pid, is_ours: is_where_we_are(pid), is_slow: stat.is_runnable() };
-        loading.then(in_exec).map(EnvironAnswer::Loading)
+        if loading {
+            let (is_ours, is_slow) = (is_where_we_are(pid), stat.is_runnable());
+            return Some(EnvironAnswer::Loading(InExec { pid, is_ours, is_slow }));
+        }
+        // Without a program it has begun to exit, perhaps only after its state was read.
+        let ends = is_new || is_cut || stat.has_ended() || stat.is_exiting();
+        ends.then_some(EnvironAnswer::Ends(pid))
     }
 
     fn path(&self, pid: i32, what: &str) -> PathBuf {

@@ -149,7 +149,7 @@ pub(super) async fn end_role_hooks(run_directory: &Path) -> Vec<i32> {
 async fn having(mut search: Environs, pids: Vec<i32>) -> Vec<i32> {
     loop {
         let found = search.search(pids.clone()).await;
-        if !found.loading {
+        if !found.must_repeat {
             return found.having;
         }
         let _ = clock::pause(BETWEEN_SEARCHES).await;
@@ -178,7 +178,7 @@ async fn end_found(
         if !left.is_empty() && !std::mem::replace(&mut told, true) {
             tell_of_kill(&left);
         }
-        ProcessesFound { having: left, loading: found.loading }
+        ProcessesFound { having: left, must_repeat: found.must_repeat }
     };
     let left = kill_found(search).await;
     if !left.is_empty() {

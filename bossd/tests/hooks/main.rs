@@ -3,6 +3,7 @@
 mod examples;
 mod files;
 mod pipes;
+mod restless;
 mod scripts;
 mod sequences;
 mod trees;

@@ -20,13 +20,17 @@ setsid sh -c '
 until [ \"$(wc -l <@/pids 2>/dev/null || echo 0)\" -ge 2 ]; do :; done";
 
 fn alone(test: &str, body: impl Future<Output = ()>) {
+    alone_in("trees", test, body);
+}
+
+pub(crate) fn alone_in(module: &str, test: &str, body: impl Future<Output = ()>) {
     const ALONE: &str = "BOSS_TEST_ALONE";
     if std::env::var_os(ALONE).is_some() {
         become_subreaper().unwrap();
         return run(body);
     }
     let again = Command::new(std::env::current_exe().unwrap())
-        .args(["--exact", &format!("trees::{test}"), "--nocapture"])
+        .args(["--exact", &format!("{module}::{test}"), "--nocapture"])
         .env(ALONE, "1")
         .output()
         .unwrap();

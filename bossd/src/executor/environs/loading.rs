@@ -29,6 +29,8 @@ pub(super) struct Loading {
     /// How long new processes have been awaited; `None` before the first search.
     takes_new: Option<Wait>,
     has_begun_again: bool,
+    /// New processes are awaited whenever they come.
+    takes_all: bool,
     awaited: BTreeMap<i32, (InExec, Wait)>,
     blocked: Vec<i32>,
 }
@@ -52,6 +54,11 @@ impl Wait {
 }
 
 impl Loading {
+    /// For a search among few processes, of which none may be missed.
+    pub(super) fn of_all_new() -> Self {
+        Self { takes_all: true, ..Self::default() }
+    }
+
     /// Takes the result of a search, and returns whether another one must follow.
     pub(super) fn see(&mut self, now: Moment, having: &[i32], seen: &[InExec]) -> bool {
         let before = std::mem::take(&mut self.awaited);
@@ -61,7 +68,7 @@ impl Loading {
             self.takes_new = None;
         }
         let wait = self.takes_new.get_or_insert(Wait::begin(now));
-        let mut takes_new = wait.goes_on(now, EXEC_WITHIN);
+        let mut takes_new = wait.goes_on(now, EXEC_WITHIN) || self.takes_all;
         if !takes_new && may_have_children && !self.has_begun_again {
             (*wait, takes_new, self.has_begun_again) = (Wait::begin(now), true, true);
         }

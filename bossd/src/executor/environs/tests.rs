@@ -37,7 +37,7 @@ async fn only_processes_with_the_variable_are_found() {
     let mut environs = Environs::new(proc.path(), "BOSS_RUN", Path::new(RUN));
     // Process 5 does not exist.
     let found = environs.search(vec![1, 2, 3, 4, 5]).await;
-    assert_eq!(found, ProcessesFound { having: vec![2, 4], loading: false });
+    assert_eq!(found, ProcessesFound { having: vec![2, 4], must_repeat: false });
     assert!(environs.held().is_empty());
     let mut environs = Environs::starting(proc.path(), "BOSS_RUN", RUN);
     assert_eq!(environs.search(vec![1, 2, 3, 4]).await.having, [2, 3, 4]);
@@ -49,7 +49,10 @@ async fn a_process_with_a_program_and_no_environment_is_still_loading() {
     let mut environs = Environs::new(proc.path(), "BOSS_RUN", Path::new(RUN));
     assert_eq!(environs.search(vec![1, 2]).await, ProcessesFound::default());
     std::os::unix::fs::symlink("/bin/sh", proc.path().join("2/exe")).expect("a link");
-    assert_eq!(environs.search(vec![1, 2]).await, ProcessesFound { having: vec![], loading: true });
+    assert_eq!(
+        environs.search(vec![1, 2]).await,
+        ProcessesFound { having: vec![], must_repeat: true }
+    );
 }
 
 #[tokio::test]
@@ -62,7 +65,7 @@ async fn a_process_that_replaces_its_program_during_the_search_is_still_loading(
         let stat = format!("1 (sh) S {}{code} {}100 {end} 0", "0 ".repeat(22), "0 ".repeat(23));
         fs::write(proc.path().join("1/stat"), stat).expect("written");
         let mut environs = Environs::new(proc.path(), "BOSS_RUN", Path::new(RUN));
-        assert_eq!(environs.search(vec![1]).await.loading, loading, "{code} {end}");
+        assert_eq!(environs.search(vec![1]).await.must_repeat, loading, "{code} {end}");
     }
 }
 

@@ -13,6 +13,7 @@
 #![allow(clippy::disallowed_methods, reason = "nothing here runs on the permit's loop")]
 
 pub mod background;
+mod children;
 pub mod orphans;
 pub mod searches;
 mod spared;
@@ -34,6 +35,7 @@ use super::cgroup::ManagerGroups;
 use super::groups::Group;
 use crate::clock;
 use crate::proc_stat::ProcStat;
+use children::present_children;
 pub use spared::{Spared, SparedGuard, Starting};
 pub use watched::Watched;
 
@@ -112,7 +114,7 @@ pub async fn kill(
         }
     };
     let one_by_one = kill_repeatedly(known, Some(root), |tree| {
-        let mut found = adopted(tree, spared);
+        let mut found = reap_and_list(tree, spared);
         found.retain(|process| !bystanders.0.contains(process));
         found.extend(in_group(tree).0);
         found
@@ -133,10 +135,9 @@ pub async fn kill_unit(unit: &str, main: &Watched) -> Vec<i32> {
     .await
 }
 
-/// Kills all descendants of this process except the spared ones. This is for the escalation at the
-/// end of the fence window, when services of successful promote hooks must end as well.
+/// Kills all descendants of this process except the spared ones.
 pub async fn kill_leftovers(spared: &Spared) -> Vec<i32> {
-    let left = kill_repeatedly(BTreeSet::new(), None, |tree| adopted(tree, spared)).await;
+    let left = kill_repeatedly(BTreeSet::new(), None, |tree| reap_and_list(tree, spared)).await;
     reap_adopted(spared);
     left
 }
@@ -160,16 +161,30 @@ pub fn reap_adopted(spared: &Spared) {
 
 /// Kills `known`, all their descendants and all that `adopted` finds, in repeated walks.
 async fn kill_repeatedly(
+    known: BTreeSet<Process>,
+    group: Option<i32>,
+    adopted: impl Fn(&ProcessTree) -> Vec<Process>,
+) -> Vec<i32> {
+    kill_and_wait(KILL_WITHIN, known, group, adopted).await
+}
+
+/// The same with another `patience` for the end of the killed processes. The walks go on for as long as
+/// they find new ones, because each of those may have started another before its signal.
+async fn kill_and_wait(
+    patience: Span,
     mut known: BTreeSet<Process>,
     mut group: Option<i32>,
     adopted: impl Fn(&ProcessTree) -> Vec<Process>,
 ) -> Vec<i32> {
-    let give_up = clock::now().plus(KILL_WITHIN);
-    let mut quiet_walks = 0;
+    let give_up = clock::now().plus(patience);
+    let (mut quiet_walks, mut walks_without_new, mut seen) = (0, 0, BTreeSet::new());
     for walk in 1.. {
         let tree = ProcessTree::look();
         known.extend(adopted(&tree));
         tree.add_descendants(&mut known);
+        let has_new = !known.is_subset(&seen);
+        walks_without_new = if has_new { 0 } else { walks_without_new + 1 };
+        seen.extend(known.iter().copied());
         known.retain(Process::still_lives);
         // This comes after the walk, because killing the group orphans processes that have left it.
         if let Some(group) = group.take() {
@@ -177,14 +192,17 @@ async fn kill_repeatedly(
         }
         // If a process dies during a walk, its children may be adopted after they were searched
         // for. The second walk that finds nothing makes sure that there are none.
-        quiet_walks = if known.is_empty() { quiet_walks + 1 } else { 0 };
+        quiet_walks = if known.is_empty() && !has_new { quiet_walks + 1 } else { 0 };
         // Also on the last walk, so that no process counts as a survivor without a signal.
         signal(&known, Signal::SIGKILL);
-        if quiet_walks == 2 || (walk >= LEAST_WALKS && give_up.over_when_either(clock::now())) {
+        let is_over = walk >= LEAST_WALKS && give_up.over_when_either(clock::now());
+        if quiet_walks == 2 || (is_over && walks_without_new >= 2) {
             break;
         }
         if !known.is_empty() {
             pause_or_yield(BETWEEN_WALKS).await;
+        } else if has_new {
+            tokio::task::yield_now().await;
         }
     }
     known.into_iter().map(|process| process.pid).collect()
@@ -222,9 +240,13 @@ fn adopted(tree: &ProcessTree, spared: &Spared) -> Vec<Process> {
     if !adopts() {
         return Vec::new();
     }
-    let mut children = tree.children_of(std::process::id().cast_signed());
-    children.retain(|child| child.lives && !spared.contains(tree, child));
-    children
+    present_children(tree, std::process::id().cast_signed(), |child| !spared.contains(tree, child))
+}
+
+/// The same for a search that is repeated. Without this, zombies would make each round slower.
+fn reap_and_list(tree: &ProcessTree, spared: &Spared) -> Vec<Process> {
+    reap_adopted(spared);
+    adopted(tree, spared)
 }
 
 fn adopts() -> bool {
@@ -243,6 +265,8 @@ struct Process {
     parent: i32,
     group: i32,
     lives: bool,
+    /// Its main thread ends or has ended. It may still have its children.
+    is_exiting: bool,
 }
 
 impl Process {
@@ -258,6 +282,7 @@ impl Process {
             group: stat.group()?,
             // A process whose main thread has ended lives on while the kernel holds another thread.
             lives: !stat.has_ended() || stat.threads()? > 1,
+            is_exiting: stat.is_exiting(),
         })
     }
 
@@ -314,16 +339,23 @@ impl ProcessTree {
     }
 
     fn children_of(&self, parent: i32) -> Vec<Process> {
-        let pids = match self {
+        let still_its_child = |process: &Process| process.parent == parent;
+        self.ids_below(parent)
+            .into_iter()
+            .filter_map(Process::read)
+            .filter(still_its_child)
+            .collect()
+    }
+
+    fn ids_below(&self, parent: i32) -> Vec<i32> {
+        match self {
             // The kernel keeps a list for each thread that has forked.
             Self::Lists => {
                 let threads = numbers_in(&format!("/proc/{parent}/task"));
                 threads.into_iter().flat_map(|thread| started_by(parent, thread)).collect()
             }
             Self::All(all) => all.get(&parent).cloned().unwrap_or_default(),
-        };
-        let still_its_child = |process: &Process| process.parent == parent;
-        pids.into_iter().filter_map(Process::read).filter(still_its_child).collect()
+        }
     }
 
     fn add_descendants(&self, known: &mut BTreeSet<Process>) {

@@ -14,7 +14,7 @@ use tracing::{info, warn};
 
 use super::handle::{WorkerOrders, WorkerProcess};
 use super::messages::{FromWorker, ToWorker};
-use super::orphans::{await_unread, end_orphans, end_trees};
+use super::orphans::{await_unread, end_orphans, end_programs_below, end_trees};
 use super::store_program::PROGRAM;
 use super::{MARK, Rest, pause};
 use crate::clock;
@@ -228,6 +228,9 @@ impl WorkerLife {
         };
         self.orders.close();
         let pid = worker.pid.as_raw();
+        if end == WorkerEnd::Hangs {
+            self.meanwhile(end_programs_below(worker.pid)).await;
+        }
         let status = self.meanwhile(worker.end(end == WorkerEnd::Hangs)).await;
         self.orders.waited_for();
         let survivors = [
@@ -318,7 +321,7 @@ async fn end_programs(
         tokio::task::spawn_blocking(move || orphans(&spared)).await.unwrap_or_default()
     };
     let below = end_trees(worker, &find, &spared).await;
-    let mut environs = Environs::of(MARK, &worker.to_string());
+    let mut environs = Environs::of(MARK, &worker.to_string()).among_orphans();
     let mut left = end_orphans(&mut environs, find).await;
     // Nothing tells whether these belong to a task, if there was any.
     let unmarked: Vec<_> = below.into_iter().filter(|pid| !left.contains(pid)).collect();

@@ -15,7 +15,7 @@ use crate::clock;
 use crate::executor::environs::{Environs, ProcessesFound};
 use crate::executor::runner::survivors::Survivors;
 use crate::executor::runner::tree::Spared;
-use crate::executor::runner::tree::orphans::ProgramTree;
+use crate::executor::runner::tree::orphans::{ProgramTree, kill_programs};
 use crate::local_task::spawn_local;
 
 /// Kills the orphans that come from this worker, which has ended, with everything below them. They have
@@ -42,6 +42,17 @@ pub(super) async fn end_trees(
         left = kill_trees(roots, spared.clone()).await;
     }
     left
+}
+
+/// Kills the programs of a worker that hangs. Call this before the worker is killed.
+pub(super) async fn end_programs_below(worker: Pid) {
+    let runtime = Handle::current();
+    // The walk through /proc can wait for the kernel.
+    let kill = move || runtime.block_on(kill_programs(worker.as_raw().cast_unsigned()));
+    tokio::select! {
+        _ = spawn_blocking(kill) => {}
+        () = pause(BEFORE_THE_WORKER) => {}
+    }
 }
 
 /// Kills all orphans that this search finds. `find` returns the present orphans. Returns those that have
@@ -88,13 +99,13 @@ pub(in crate::executor) async fn kill_found(
 ) -> Vec<i32> {
     let (mut begun, mut kills) = (clock::now(), 0);
     loop {
-        let ProcessesFound { having, loading } = search().await;
+        let ProcessesFound { having, must_repeat } = search().await;
         for pid in &having {
             // An error means that it has ended.
             let _ = kill(Pid::from_raw(*pid), Signal::SIGKILL);
         }
         let is_over = kills >= LEAST_WALKS && begun.elapsed(clock::now()) >= KILL_WITHIN;
-        if !loading && (having.is_empty() || is_over) {
+        if !must_repeat && (having.is_empty() || is_over) {
             return having;
         }
         // A process that leaves `exec` late gets the whole time.
@@ -105,6 +116,8 @@ pub(in crate::executor) async fn kill_found(
 
 /// A killed process ends within this time, unless the kernel holds it.
 pub(super) const KILL_WITHIN: Span = Span::from_millis(40);
+/// After this time, a worker that hangs is killed although its programs were not all found.
+const BEFORE_THE_WORKER: Span = Span::from_secs(5);
 /// Even without time left: the death of a process makes orphans of its children.
 const LEAST_WALKS: u32 = 3;
 /// Long enough for a killed process to end.

@@ -31,7 +31,7 @@ use crate::account::{Account, Ids};
 use crate::clock;
 use crate::executor::environs::Environs;
 use crate::executor::runner::tree::orphans::{ProgramTree, orphans};
-use crate::executor::runner::tree::{Spared, SparedGuard};
+use crate::executor::runner::tree::{Spared, SparedGuard, reap_adopted};
 use crate::hooks::plan::PATH;
 use crate::hooks::trust;
 
@@ -370,16 +370,14 @@ async fn end_left(
 ) -> (Vec<i32>, bool) {
     forget_ended();
     let (mark, value) = &program.mark;
-    let mut environs = Environs::of(mark, value);
+    let mut environs = Environs::of(mark, value).among_orphans();
     let (mut had_orphans, mut seen) = (false, Vec::new());
     let search = async || {
-        let mut orphans = orphans(spared);
-        // If a process dies during the first walk, its children are found by the second one.
+        // Zombies would make each search slower.
         if !seen.is_empty() {
-            orphans.extend(self::orphans(spared));
-            orphans.sort_unstable();
-            orphans.dedup();
+            reap_adopted(spared);
         }
+        let mut orphans = orphans(spared);
         let mut found = environs.search(orphans.clone()).await;
         // A process title overwrites the environment.
         let known = [&*found.having, &environs.unread()].concat();

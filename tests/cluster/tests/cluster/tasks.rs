@@ -1,6 +1,8 @@
 //! A task of the boss on real nodes: it never runs on two of them at once, however the boss or the
 //! process that runs the task ends.
 
+mod restless;
+
 use std::fs::{self, OpenOptions};
 use std::io::Write;
 

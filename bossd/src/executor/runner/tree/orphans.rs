@@ -1,8 +1,10 @@
 //! The processes of programs that run beside each other. [`super::kill`] is for hooks, of which only one
 //! runs at a time.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
+use election::Span;
 use nix::errno::Errno;
 use nix::sys::signal::{Signal, kill as send};
 use nix::sys::wait::{Id, WaitPidFlag, waitid};
@@ -10,8 +12,8 @@ use nix::unistd::Pid;
 
 use super::work::Family;
 use super::{
-    BETWEEN_WALKS, Process, ProcessTree, Spared, adopted, as_pid, kill_repeatedly, pause_or_yield,
-    signal,
+    BETWEEN_WALKS, Process, ProcessTree, Spared, adopted, as_pid, kill_and_wait, kill_repeatedly,
+    pause_or_yield, present_children, signal,
 };
 use crate::config::TaskTime;
 use crate::executor::environs::Environs;
@@ -47,8 +49,8 @@ impl TasksOf {
     }
 }
 
-/// Returns the living processes that this one has adopted. [`super::become_subreaper`] must have been
-/// called.
+/// Returns the processes that this one has adopted, except those that had ended before the call.
+/// [`super::become_subreaper`] must have been called.
 pub fn orphans(spared: &Spared) -> Vec<i32> {
     // After most programs no child is left. One call tells that; the walk reads a file for each thread.
     let any = WaitPidFlag::WEXITED | WaitPidFlag::WNOHANG | WaitPidFlag::WNOWAIT;
@@ -120,24 +122,36 @@ pub async fn kill_worker(whose: TasksOf, worker: Option<u32>, spared: &Spared) -
         // From here on it starts nothing.
         let _ = send(Pid::from_raw(worker.pid), Signal::SIGSTOP);
     }
-    let mut environs = whose.search();
-    let orphans = orphans(spared);
+    let mut environs = whose.search().among_orphans();
+    let mut earlier = orphans(spared);
     let of_earlier = async {
         let mut left = Vec::new();
         loop {
-            let found = environs.search(orphans.clone()).await;
+            let found = environs.search(earlier.clone()).await;
             left.extend(found.having);
             // Nothing tells whether these belong to such a task.
             left.extend(environs.in_exec());
             left = ProgramTree::of_orphans(&left).kill(spared).await;
-            if !found.loading {
+            if !found.must_repeat {
                 return left;
             }
             pause_or_yield(BETWEEN_WALKS).await;
+            // The kill of a worker makes orphans of its checks. And it has started only after the
+            // programs of the earlier one were killed.
+            if worker.is_none() {
+                earlier = orphans(spared);
+            }
         }
     };
+    let of_this = async {
+        let all = ProgramTree::below(worker);
+        if let Some(worker) = worker {
+            kill_programs(worker.pid.cast_unsigned()).await;
+        }
+        all.kill(spared).await
+    };
     // The search may be slow, so the kill of the worker does not wait for it.
-    let (mut left, of_earlier) = tokio::join!(ProgramTree::below(worker).kill(spared), of_earlier);
+    let (mut left, of_earlier) = tokio::join!(of_this, of_earlier);
     left.extend(of_earlier);
     if let Some(worker) = worker {
         left = left_of(whose, left, worker.pid).await;
@@ -145,6 +159,24 @@ pub async fn kill_worker(whose: TasksOf, worker: Option<u32>, spared: &Spared) -
     // The kernel holds these orphans, and does not tell which process has started them.
     left.extend(environs.held());
     left
+}
+
+/// Stops the child `worker`, and sends SIGKILL to everything below it. It adopts what they orphan
+/// meanwhile. After its own end, nothing would tell where such an orphan comes from.
+pub async fn kill_programs(worker: u32) {
+    let Some(worker) = child(worker) else { return };
+    let _ = send(Pid::from_raw(worker.pid), Signal::SIGSTOP);
+    // It reaps nothing, so a walk may take longer than a daemon needs to detach itself.
+    let on_sight = |process: &Process| {
+        // After its end, another process may have its id.
+        let is_below = worker.still_lives();
+        if is_below {
+            let _ = send(Pid::from_raw(process.pid), Signal::SIGKILL);
+        }
+        is_below
+    };
+    let programs = |tree: &ProcessTree| present_children(tree, worker.pid, on_sight);
+    kill_and_wait(Span::ZERO, BTreeSet::new(), None, programs).await;
 }
 
 /// Leaves out the worker, which starts nothing after SIGKILL, and its checks and other tasks. The

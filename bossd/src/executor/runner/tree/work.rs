@@ -13,7 +13,7 @@ use tracing::warn;
 
 use super::{
     BETWEEN_WALKS, Process, ProcessTree, Spared, adopted, kill_repeatedly, pause_or_yield,
-    reap_adopted, signal,
+    reap_adopted, reap_and_list, signal,
 };
 use crate::clock;
 use crate::executor::environs::Environs;
@@ -137,13 +137,18 @@ impl BossWork {
             }
         }
         let mut left = kill_repeatedly(living(), None, orphans).await;
-        // Until its kill, the work can have left more orphans.
-        for _ in 0..MOST_ROUNDS {
+        // Until its kill, the work can have left more orphans. No demote succeeds before this has ended.
+        for round in 0.. {
             let found = late.add_to(&work).await;
             if found.is_empty() {
                 break;
             }
-            tell(transition, &found);
+            if round < TOLD_ROUNDS {
+                tell(transition, &found);
+            } else {
+                // It has been faster than the walks.
+                signal(&found, Signal::SIGKILL);
+            }
             left = kill_repeatedly(living(), None, orphans).await;
         }
         reap_adopted(&self.spared);
@@ -174,7 +179,8 @@ struct LateOrphans<'w> {
 
 impl<'w> LateOrphans<'w> {
     fn new(spared: &'w Spared, others: &'w Family) -> Self {
-        let search = |event: HookEvent| Environs::of(EVENT, event.as_str()).in_a_hurry();
+        let search =
+            |event: HookEvent| Environs::of(EVENT, event.as_str()).in_a_hurry().among_orphans();
         Self { spared, others, searches: [HookEvent::Promote, HookEvent::Reassert].map(search) }
     }
 
@@ -182,20 +188,20 @@ impl<'w> LateOrphans<'w> {
     async fn add_to(&mut self, work: &RefCell<Family>) -> BTreeSet<Process> {
         loop {
             let tree = ProcessTree::look();
-            let mut unknown = adopted(&tree, self.spared);
+            let mut unknown = reap_and_list(&tree, self.spared);
             unknown.retain(|process| {
                 !work.borrow().processes.contains(process)
                     && !self.others.processes.contains(process)
             });
-            let (mut marked, mut loading) = (Vec::new(), false);
+            let (mut marked, mut must_repeat) = (Vec::new(), false);
             for at in 0..self.searches.len() {
                 let unread: Vec<_> = self.searches.iter().flat_map(Environs::unread).collect();
                 let pids = unknown.iter().map(|it| it.pid).filter(|pid| !unread.contains(pid));
                 let found = self.searches[at].search(pids.collect()).await;
                 marked.extend(found.having);
-                loading |= found.loading;
+                must_repeat |= found.must_repeat;
             }
-            if loading && marked.is_empty() {
+            if must_repeat && marked.is_empty() {
                 pause_or_yield(BETWEEN_WALKS).await;
                 continue;
             }
@@ -207,7 +213,7 @@ impl<'w> LateOrphans<'w> {
     }
 }
 
-/// A process that leaves a new orphan before each kill must not keep the demote for ever.
-const MOST_ROUNDS: u32 = 8;
+/// A process that leaves a new orphan before each kill must not fill the log.
+const TOLD_ROUNDS: u64 = 3;
 /// Short compared to the time that a process needs to end in order.
 const BETWEEN_LOOKS: Span = Span::from_millis(5);

@@ -9,7 +9,7 @@ use super::environment::MARK;
 use crate::config::Config;
 use crate::executor::environs::Environs;
 use crate::executor::runner::tree::orphans::{ProgramTree, TasksOf, orphans};
-use crate::executor::runner::tree::{Spared, reap_adopted};
+use crate::executor::runner::tree::{Spared, Watched, reap_adopted};
 use crate::executor::worker::blocked::unknown_orphans;
 use crate::executor::worker::program::OF_CHECKS;
 
@@ -51,27 +51,31 @@ impl Others {
     }
 }
 
-/// Kills all orphans of this process that none of the `others` has started. Call this when the tasks have
-/// ended. Returns the processes that have survived SIGKILL.
-pub(super) async fn end(others: &Others, spared: &Spared) -> Vec<i32> {
-    reap_adopted(spared);
-    let mut seen = Vec::new();
-    // During the search, an orphan may start a daemon and end. The next pass finds that daemon.
-    for _ in 0..MOST_PASSES {
-        // The search may hang at the unknown ones again, so the others do not wait for it.
-        let [usual, unknown] = [orphans(spared), unknown_orphans()].map(|mut found| {
-            found.retain(|pid| !seen.contains(pid));
-            seen.extend_from_slice(&found);
-            end_among(found, others, spared)
+/// Kills all orphans of this process that none of the present `others` has started. Call this when the
+/// tasks have ended. Returns the processes that have survived SIGKILL.
+///
+/// During a search, an orphan may start a daemon and end. So this goes on until a search finds nothing to
+/// kill. If that takes too long, the executor kills the worker with all of its programs.
+pub(super) async fn end(others: impl Fn() -> Others, spared: &Spared) -> Vec<i32> {
+    let (mut seen, mut left) = (Vec::<Watched>::new(), Vec::new());
+    loop {
+        reap_adopted(spared);
+        seen.retain(Watched::lives);
+        let others = others();
+        // The search may hang at the unknown ones again, so the usual ones do not wait for it. Those are
+        // listed last, because they include what an unknown one leaves when it ends.
+        let [unknown, usual] = [unknown_orphans(), orphans(spared)].map(|mut found| {
+            found.retain(|pid| seen.iter().all(|process| process.pid() != *pid));
+            seen.extend(found.iter().copied().filter_map(Watched::of));
+            end_among(found, &others, spared)
         });
         let (usual, unknown) = tokio::join!(usual, unknown);
-        let is_quiet = usual.is_none() && unknown.is_none();
-        let left: Vec<_> = usual.into_iter().chain(unknown).flatten().collect();
-        if is_quiet || !left.is_empty() {
+        if usual.is_none() && unknown.is_none() {
             return left;
         }
+        left.extend(usual.into_iter().chain(unknown).flatten());
+        tokio::task::yield_now().await;
     }
-    Vec::new()
 }
 
 /// Returns the survivors, or `None` if there was nothing to kill.
@@ -79,9 +83,6 @@ async fn end_among(found: Vec<i32>, others: &Others, spared: &Spared) -> Option<
     let found = others.not_of_these(found).await;
     if found.is_empty() { None } else { Some(ProgramTree::of_orphans(&found).kill(spared).await) }
 }
-
-/// Other tasks may make new orphans without end, and a demote cannot wait for that.
-const MOST_PASSES: usize = 3;
 
 #[cfg(test)]
 mod tests {
@@ -91,7 +92,7 @@ mod tests {
     use std::task::Poll;
 
     use super::*;
-    use crate::executor::runner::tree::{Watched, become_subreaper};
+    use crate::executor::runner::tree::become_subreaper;
     use crate::testing::alone;
 
     #[test]
@@ -111,9 +112,10 @@ mod tests {
             .spawn()
             .expect("a shell");
         // Each search has a thread. Among so many, the caller has to wait for one.
-        let marks = (0..200).map(|number| (OF_CHECKS, number.to_string())).collect();
-        let (others, spared) = (Others { marks, groups: Vec::new() }, Spared::default());
-        let mut ending = pin!(end(&others, &spared));
+        let marks = || (0..200).map(|number| (OF_CHECKS, number.to_string())).collect();
+        let (others, spared) =
+            (|| Others { marks: marks(), groups: Vec::new() }, Spared::default());
+        let mut ending = pin!(end(others, &spared));
         let first = std::future::poll_fn(|cx| Poll::Ready(ending.as_mut().poll(cx))).await;
         assert!(first.is_pending());
         orphan.stdin.take().expect("piped").write_all(b"go\n").expect("it lives");

@@ -210,10 +210,13 @@ impl TaskContext {
             }
             let config = shared.config.borrow().clone();
             if let Some(config) = config {
-                let jobs: Vec<_> = shared.jobs.borrow().values().cloned().collect();
-                let groups = jobs.iter().filter_map(|job| job.look(|it| it.main_beside(whose)));
-                let others = detached::Others::than(whose, &config, groups.collect());
-                left.extend(detached::end(&others, &shared.spared).await);
+                let others = || {
+                    let jobs = shared.jobs.borrow();
+                    let groups =
+                        jobs.values().filter_map(|job| job.look(|it| it.main_beside(whose)));
+                    detached::Others::than(whose, &config, groups.collect())
+                };
+                left.extend(detached::end(others, &shared.spared).await);
             }
             let _ = shared.news.send(match whose {
                 TasksOf::Boss => FromWorker::TasksOfBossEnded { epoch, left },
