@@ -8,6 +8,7 @@ use nix::sys::stat::Mode;
 use nix::unistd::mkfifo;
 
 use super::*;
+use crate::proc_stat::ProcStat;
 
 #[test]
 fn the_kernels_lists_and_all_of_proc_name_the_same_child() {
