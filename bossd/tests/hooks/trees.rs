@@ -258,10 +258,12 @@ fn the_tasks_of_a_worker_end_with_it_and_those_of_a_dead_one_are_found() {
             bench.lines("tasks").iter().map(|pid| pid.parse().unwrap()).collect()
         };
         let all = || [tasks(), bench.pids()].concat();
+        let end_worker =
+            |pid| bench.runner.end_worker(TasksOf::Boss, Some(pid), bench.runner.survivors());
 
         let (mut worker, _spared) = start();
         eventually(|| all().len() == 2).await;
-        assert!(bench.runner.end_worker(TasksOf::Boss, Some(worker.id())).await.is_empty());
+        assert!(end_worker(worker.id()).await.is_empty());
         assert!(all().iter().all(|pid| !lives(*pid)));
         assert!(worker.wait().unwrap().code().is_none(), "killed");
 
@@ -270,7 +272,7 @@ fn the_tasks_of_a_worker_end_with_it_and_those_of_a_dead_one_are_found() {
         worker.kill().unwrap();
         worker.wait().unwrap();
         assert!(tasks().iter().any(|pid| lives(*pid)));
-        assert!(bench.runner.end_worker(TasksOf::Boss, Some(worker.id())).await.is_empty());
+        assert!(end_worker(worker.id()).await.is_empty());
         assert!(tasks().iter().all(|pid| !lives(*pid)));
         assert!(kill_leftovers(&bench.spared).await.is_empty());
     });

@@ -91,9 +91,15 @@ impl Runner {
     }
 
     /// Kills the worker ([`crate::executor::worker`]) with all that it runs, and the tasks of this kind
-    /// that an earlier worker has left. Returns their processes that have survived SIGKILL.
-    pub async fn end_worker(&self, whose: TasksOf, worker: Option<u32>) -> Vec<i32> {
-        self.processes().end_worker(whose, worker).await
+    /// that an earlier worker has left. Returns their processes that have survived SIGKILL. A search that
+    /// takes too long counts among the `survivors` until it ends.
+    pub async fn end_worker(
+        &self,
+        whose: TasksOf,
+        worker: Option<u32>,
+        survivors: &Survivors,
+    ) -> Vec<i32> {
+        self.processes().end_worker(whose, worker, survivors).await
     }
 
     /// Returns the processes of hooks that have survived SIGKILL.

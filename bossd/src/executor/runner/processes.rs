@@ -50,6 +50,10 @@ type SearchJob = Box<dyn FnOnce(Rc<Searches>) -> Pin<Box<dyn Future<Output = ()>
 struct Search<T> {
     number: u64,
     answer: oneshot::Receiver<T>,
+    /// It counts among these while it is held up.
+    survivors: Survivors,
+    /// The process that stands for it then, if that is not the last hook.
+    process: Option<i32>,
 }
 
 /// What a search finds.
@@ -201,9 +205,16 @@ impl HookProcesses {
     }
 
     /// As `Runner::end_worker`.
-    pub(super) async fn end_worker(&self, whose: TasksOf, worker: Option<u32>) -> Vec<i32> {
+    pub(super) async fn end_worker(
+        &self,
+        whose: TasksOf,
+        worker: Option<u32>,
+        survivors: &Survivors,
+    ) -> Vec<i32> {
+        let kill =
+            move |searches: Rc<Searches>| async move { searches.end_worker(whose, worker).await };
         let search =
-            self.ask(move |searches| async move { searches.end_worker(whose, worker).await });
+            Search { process: worker.map(u32::cast_signed), ..self.ask_among(survivors, kill) };
         self.wait(search, self.patience(), Whose::Others).await.unwrap_or_default()
     }
 
@@ -226,20 +237,29 @@ impl HookProcesses {
         &self,
         search: impl FnOnce(Rc<Searches>) -> F + Send + 'static,
     ) -> Search<T> {
+        self.ask_among(&self.survivors, search)
+    }
+
+    /// The same for a search that counts among these `survivors` while it is held up.
+    fn ask_among<T: SearchResult, F: Future<Output = T> + 'static>(
+        &self,
+        survivors: &Survivors,
+        search: impl FnOnce(Rc<Searches>) -> F + Send + 'static,
+    ) -> Search<T> {
         let number = self.searches.get() + 1;
         self.searches.set(number);
         let (reply, answer) = oneshot::channel();
-        let survivors = self.survivors.clone();
+        let (survivors, told) = (survivors.clone(), survivors.clone());
         let request: SearchJob = Box::new(move |searches| {
             Box::pin(async move {
                 // An error means that the transition went on without the answer.
                 if let Err(found) = reply.send(search(searches).await) {
-                    survivors.search_ended(number, found.left());
+                    told.search_ended(number, found.left());
                 }
             })
         });
         let _ = self.requests.send(request);
-        Search { number, answer }
+        Search { number, answer, survivors, process: None }
     }
 
     /// Requests work that has no result.
@@ -272,11 +292,12 @@ impl HookProcesses {
             found = &mut search.answer => return found.ok(),
             _ = clock::pause(patience) => {}
         }
-        self.survivors.search_goes_on(search.number, self.hook.get(), whose);
+        let process = search.process.unwrap_or(self.hook.get());
+        search.survivors.search_goes_on(search.number, process, whose);
         // From here on the thread cannot reply, and records what it finds.
         search.answer.close();
         let found = search.answer.try_recv().ok()?;
-        self.survivors.search_ended(search.number, &[]);
+        search.survivors.search_ended(search.number, &[]);
         Some(found)
     }
 }
@@ -341,6 +362,26 @@ mod tests {
             assert_eq!(processes.survivors().searches(), MOST + 1, "it is still to be done");
             drop(go_on);
             eventually(|| processes.survivors().searches() == MOST).await;
+        });
+    }
+
+    #[test]
+    fn the_tasks_of_a_role_have_not_ended_while_the_search_for_them_is_held_up() {
+        run(async {
+            let processes = HookProcesses::start(Spared::default()).expect("a thread");
+            let mut worker = Command::new("sleep").arg("60").spawn().expect("sleep");
+            let (go_on, wait) = std::sync::mpsc::channel::<()>();
+            processes.tell(move |_| {
+                let _ = wait.recv();
+            });
+            let of_roles = Survivors::default();
+            let left = processes.end_worker(TasksOf::Role, Some(worker.id()), &of_roles).await;
+            of_roles.add(&left);
+            let counted = of_roles.still_there().await;
+            drop(go_on);
+            assert_eq!(worker.wait().expect("ours").signal(), Some(9));
+            assert_eq!(counted, [worker.id().cast_signed()]);
+            eventually(|| of_roles.known().is_empty()).await;
         });
     }
 

@@ -184,7 +184,7 @@ impl Transitions {
         let ending = TasksEnding { whose, epoch, worker, answers, limits };
         let (runner, outcomes) = (self.runner.clone(), self.outcomes.clone());
         spawn_local(async move {
-            survivors.add(&ending.run(&runner).await);
+            survivors.add(&ending.run(&runner, &survivors).await);
             // The limit counts as long as there is a sender.
             drop(limit);
             tell_end(&survivors, &outcomes).await;

@@ -15,6 +15,7 @@ use super::{Transitions, pipes};
 use crate::clock;
 use crate::config::TaskTime;
 use crate::executor::runner::Runner;
+use crate::executor::runner::survivors::Survivors;
 use crate::executor::runner::tree::orphans::TasksOf;
 use crate::executor::worker::handle::WorkerOrders;
 use crate::executor::worker::messages::{Role, ToWorker};
@@ -104,7 +105,7 @@ impl Transitions {
         let whose = TasksOf::Boss;
         let ending = TasksEnding { whose, epoch, worker, answers, limits: limits.clone() };
         spawn_local(async move {
-            let left = ending.run(&runner).await;
+            let left = ending.run(&runner, &survivors).await;
             may_run.set(!left.is_empty());
             survivors.add(&left);
             done.send_replace(true);
@@ -176,8 +177,9 @@ pub(super) struct TasksEnding {
 }
 
 impl TasksEnding {
-    /// Returns the processes that have survived SIGKILL.
-    pub(super) async fn run(mut self, runner: &Runner) -> Vec<i32> {
+    /// Returns the processes that have survived SIGKILL. A search for them that takes too long counts
+    /// among the `survivors` until it ends.
+    pub(super) async fn run(mut self, runner: &Runner, survivors: &Survivors) -> Vec<i32> {
         let is_urgent = self.limits.borrow().urgent;
         if !is_urgent && let Some(left) = self.ask(false).await {
             return left;
@@ -192,7 +194,7 @@ impl TasksEnding {
                  programs"
             );
         }
-        runner.end_worker(self.whose, worker).await
+        runner.end_worker(self.whose, worker, survivors).await
     }
 
     /// Has the worker end the tasks. Returns `None` if it takes longer than its part of the time, or if
