@@ -179,7 +179,7 @@ async fn kill_and_wait(
 ) -> Vec<i32> {
     let give_up = clock::now().plus(patience);
     let (mut quiet_walks, mut walks_without_new, mut seen) = (0, 0, BTreeSet::new());
-    for walk in 1.. {
+    loop {
         let tree = ProcessTree::look();
         known.extend(adopted(&tree));
         tree.add_descendants(&mut known);
@@ -196,7 +196,8 @@ async fn kill_and_wait(
         quiet_walks = if known.is_empty() && !has_new { quiet_walks + 1 } else { 0 };
         // Also on the last walk, so that no process counts as a survivor without a signal.
         signal(&known, Signal::SIGKILL);
-        let is_over = walk >= LEAST_WALKS && give_up.over_when_either(clock::now());
+        let is_over = give_up.over_when_either(clock::now());
+        // Even without time left: one walk to find what was forked meanwhile, one to confirm the end.
         if quiet_walks == 2 || (is_over && walks_without_new >= 2) {
             break;
         }
@@ -261,10 +262,6 @@ fn as_pid(pid: u32) -> i32 {
 /// The fence window reserves 50 ms for the kill (PROTOCOL.md 4). This leaves some of it for what
 /// follows.
 const KILL_WITHIN: Span = Span::from_millis(40);
-
-/// Even without time left: one walk to find processes, one to find what was forked meanwhile, one
-/// to confirm the end.
-const LEAST_WALKS: u32 = 3;
 
 /// How long a process may take to end in order after SIGTERM.
 pub(super) const UNTIL_KILL: Span = Span::from_secs(1);
