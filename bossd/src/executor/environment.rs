@@ -27,7 +27,7 @@ use super::runner::tree::{Spared, become_subreaper};
 use super::serving::{Serving, serving};
 use super::stand_in::StandIn;
 use super::supervise::StartedElector;
-use super::{Effects, lock};
+use super::{Effects, lock, stamp};
 use crate::config::{self, Clashes, Config, HooksConfig, Sources};
 use crate::state::own_address::with_own_address;
 use crate::{journal, logging, sys};
@@ -103,6 +103,7 @@ impl Environment {
         {
             warn!("{why}");
         }
+        stamp::remove();
         become_subreaper().map_err(system("becoming the subreaper of the hooks' processes"))?;
         let (network, network_news) = Network::new(config.node.realtime);
         network.configure(NetworkConfig::of(&config)).map_err(system("starting a thread"))?;

@@ -17,6 +17,8 @@ use nix::unistd::{Pid, gettid};
 use tokio::sync::mpsc;
 
 use super::runner::cgroup::is_where_we_are;
+use super::stamp::Stamp;
+use super::worker;
 use crate::clock;
 use crate::proc_stat::ProcStat;
 use loading::{InExec, Loading};
@@ -46,13 +48,15 @@ pub(super) struct Environs {
     delays_left: u64,
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 struct EnvironQuestion {
     proc: PathBuf,
     /// NAME=VALUE
     wanted: Vec<u8>,
     /// The value may be longer.
     is_start: bool,
+    /// See [`Environs::or_disguised`].
+    of_worker: Option<Stamp>,
 }
 
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -90,14 +94,22 @@ impl Environs {
 
     fn ask_for(proc: &Path, name: &str, value: &Path, is_start: bool) -> Self {
         let wanted = format!("{name}={}", value.display()).into_bytes();
+        let question = EnvironQuestion { proc: proc.to_owned(), wanted, is_start, of_worker: None };
         Self {
-            question: Arc::new(EnvironQuestion { proc: proc.to_owned(), wanted, is_start }),
+            question: Arc::new(question),
             held: Vec::new(),
             loading: Loading::default(),
             met: None,
             gave_up: false,
             delays_left: MOST_DELAYS,
         }
+    }
+
+    /// Also finds the programs of a worker with this stamp that have lost its variable. Any of them may belong
+    /// to the wanted task.
+    pub(super) fn or_disguised(mut self, of_worker: Stamp) -> Self {
+        Arc::make_mut(&mut self.question).of_worker = Some(of_worker);
+        self
     }
 
     /// Makes this a search that demote hooks wait for. It hardly waits for a processor.
@@ -245,8 +257,9 @@ impl EnvironQuestion {
             return Some(EnvironAnswer::Has(pid));
         }
         let is_new = environment.is_empty() && about("cmdline").is_empty();
+        let disguised = || self.is_disguised(pid, &environment).then_some(EnvironAnswer::Has(pid));
         if !is_read && !is_new {
-            return None;
+            return disguised();
         }
         let stat = ProcStat::read(self.path(pid, "stat"));
         let is_cut = !stat.has_ended() && !stat.confirms(&environment);
@@ -258,7 +271,26 @@ impl EnvironQuestion {
         }
         // Without a program it has begun to exit, perhaps only after its state was read.
         let ends = is_new || is_cut || stat.has_ended() || stat.is_exiting();
-        ends.then_some(EnvironAnswer::Ends(pid))
+        if ends {
+            return Some(EnvironAnswer::Ends(pid));
+        }
+        // It may have been reaped before its stamp was read.
+        let has_vanished = || self.of_worker.is_some() && !self.path(pid, "stat").exists();
+        disguised().or_else(|| has_vanished().then_some(EnvironAnswer::Ends(pid)))
+    }
+
+    fn is_disguised(&self, pid: i32, environment: &[u8]) -> bool {
+        let is_mark = |variable: &[u8]| {
+            variable.strip_prefix(worker::MARK.as_bytes()).is_some_and(|it| it.starts_with(b"="))
+        };
+        // A worker whose executor has ended kills its programs, and misses none of them.
+        let is_worker = || {
+            let words = fs::read(self.path(pid, "cmdline")).unwrap_or_default();
+            words.split(|byte| *byte == 0).skip(1).eq([worker::OPTION.as_bytes(), b""])
+        };
+        self.of_worker.is_some_and(|stamp| stamp.is_on(pid))
+            && !environment.split(|byte| *byte == 0).any(is_mark)
+            && !is_worker()
     }
 
     fn path(&self, pid: i32, what: &str) -> PathBuf {

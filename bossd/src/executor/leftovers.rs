@@ -19,6 +19,7 @@ use super::runner::cgroup::{self, ManagerGroups};
 use super::runner::survivors::Survivors;
 use super::runner::tree::Spared;
 use super::runner::unit_name;
+use super::stamp::{Origin, Stamp};
 use super::stand_in;
 use super::worker::OF_ROLE;
 use super::worker::orphans::{await_unread, end_orphans, kill_found, kill_trees};
@@ -71,7 +72,7 @@ impl Leftovers {
 /// Ends what hooks of this instance left running. The caller must hold the instance's lock and run
 /// no hook yet.
 pub(super) async fn end(run_directory: &Path, scope: LeftoverScope) -> Leftovers {
-    let mut environs = Environs::new(Path::new(PROC), RUN_DIRECTORY, run_directory).in_a_hurry();
+    let mut environs = search(RUN_DIRECTORY, run_directory);
     let mut survived = end_found(run_directory, scope, &mut environs).await;
     let unread = environs.unread();
     let (ours, others): (Vec<i32>, Vec<i32>) =
@@ -101,7 +102,7 @@ pub(super) async fn end(run_directory: &Path, scope: LeftoverScope) -> Leftovers
 /// Ends the tasks of a role that an earlier bossd has left running, after it and its worker were killed.
 /// The conditions of [`end`] apply. Processes that cannot be read count only if this node `had_role`.
 pub(super) async fn end_tasks_of_role(run_directory: &Path, had_role: bool) -> Leftovers {
-    let mut environs = Environs::new(Path::new(PROC), OF_ROLE, run_directory).in_a_hurry();
+    let mut environs = search(OF_ROLE, run_directory);
     let mut survived = end_orphans(&mut environs, async || suspects().collect()).await;
     if !had_role {
         return Leftovers { survived, unread: None };
@@ -118,6 +119,12 @@ pub(super) async fn end_tasks_of_role(run_directory: &Path, had_role: bool) -> L
     let mut ours = environs.unread();
     ours.retain(|pid| cgroup::is_where_we_are(*pid));
     Leftovers { survived, unread: Some((environs, ours)) }
+}
+
+/// Returns a search for the processes with this variable, and for daemons of tasks that may have lost it.
+fn search(variable: &str, run_directory: &Path) -> Environs {
+    let of_worker = Stamp::of(Origin::Worker, run_directory);
+    Environs::new(Path::new(PROC), variable, run_directory).or_disguised(of_worker).in_a_hurry()
 }
 
 /// Ends a `role` hook of the last run that still runs. It could start the job of the role after the next

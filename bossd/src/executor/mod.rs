@@ -35,6 +35,7 @@ pub mod runner;
 mod serving;
 mod settings_copy;
 mod sleep;
+pub mod stamp;
 pub mod stand_in;
 mod starter;
 mod state_json;

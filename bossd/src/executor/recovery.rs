@@ -68,6 +68,7 @@ pub(super) async fn daemon(environment: Environment) -> Result<Daemon, ExecutorE
         }
         let what = "the last run may have left hooks promoted";
         warn!(message_id = journal::CLEANS_UP, "{what} ({was}): demoting first");
+        environment.runner.inherit_work(&config.node.record_directory());
         let left_of_role = end_leftovers(&config, LeftoverScope::All, &survivors).await;
         machine = start();
         left_of_role

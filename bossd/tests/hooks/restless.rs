@@ -16,13 +16,19 @@ const ROUNDS: usize = 20;
 /// Returns a bench whose promote hook starts such a process, and `then` does more. The process holds a
 /// lock. It ends with the bench, and in any case after some thousand copies.
 fn bench(then: &str) -> Bench {
-    let bench = Bench::new();
+    starts_it(Bench::new(), "", then)
+}
+
+/// The same on this bench, with a command that starts the process.
+fn starts_it(bench: Bench, through: &str, then: &str) -> Bench {
     let copy = "[ -e \"$0\" ] && [ $1 -lt 20000 ] || exit\n[ $1 = 5 ] && : >@/runs\n\
                 setsid /bin/sh \"$0\" $(($1 + 1)) &";
     std::fs::rename(bench.hook("copy", copy), bench.path("copy")).unwrap();
-    let start = "[ $1 = promote ] || exit 0\n\
-                 (flock 9; /bin/sh @/copy 0) 9>@/lock >/dev/null 2>&1\n\
-                 until [ -e @/runs ]; do sleep 0.01; done";
+    let start = format!(
+        "[ $1 = promote ] || exit 0\n\
+         (flock 9; {through} /bin/sh @/copy 0) 9>@/lock >/dev/null 2>&1\n\
+         until [ -e @/runs ]; do sleep 0.01; done"
+    );
     bench.hook("10-a", &format!("{start}\n{then}"));
     bench
 }
@@ -34,13 +40,27 @@ fn runs(bench: &Bench) -> bool {
 #[test]
 fn it_ends_with_the_demote() {
     alone_in("restless", "it_ends_with_the_demote", async {
-        for round in 0..ROUNDS {
-            let bench = bench("");
+        // Each way leaves only one sign of its origin.
+        let ways = ["env -i", "prlimit --locks=unlimited"];
+        for round in 0..2 * ROUNDS {
+            let bench = starts_it(Bench::new(), ways[round / ROUNDS], "");
             assert_eq!(bench.promote(LONG).await.result, PromoteResult::Ok);
             assert!(runs(&bench));
             let demoted = bench.demote(LONG, round % 2 == 0).await;
             assert!(demoted.all_ok());
             ends(&bench, &demoted.left, round).await;
+        }
+    });
+}
+
+#[test]
+fn it_ends_before_the_demote_hooks_where_background_processes_end() {
+    alone_in("restless", "it_ends_before_the_demote_hooks_where_background_processes_end", async {
+        // This race is lost in about one round of thirty.
+        for round in 0..4 * ROUNDS {
+            let bench = starts_it(Bench::ending_background(), "", "");
+            assert_eq!(bench.promote(LONG).await.result, PromoteResult::Ok);
+            ends(&bench, &bench.runner.demote_begins(LONG).await, round).await;
         }
     });
 }

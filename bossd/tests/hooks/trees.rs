@@ -145,6 +145,9 @@ fn starts_late(job: &str, then: &str) -> String {
     )
 }
 
+const ENDS_PARENT: &str =
+    "p=$(cat @/starter); kill $p; while grep -qs ') [^Z]' /proc/$p/stat; do :; done";
+
 async fn nothing_outlives_the_demote(hook: &str) {
     let bench = Bench::new();
     bench.hook("10-a", hook);
@@ -164,8 +167,27 @@ fn a_process_that_starts_during_the_demote_is_killed_although_its_parent_ends_fi
 #[test]
 fn a_process_of_the_promote_is_killed_although_the_demote_hook_has_ended_its_parent() {
     let name = "a_process_of_the_promote_is_killed_although_the_demote_hook_has_ended_its_parent";
-    let ends = "p=$(cat @/starter); kill $p; while grep -qs ') [^Z]' /proc/$p/stat; do :; done";
-    alone(name, nothing_outlives_the_demote(&starts_late("", ends)));
+    let job = starts_late("prlimit --locks=unlimited", ENDS_PARENT);
+    alone(name, nothing_outlives_the_demote(&job));
+}
+
+#[test]
+fn such_a_process_is_also_killed_if_it_has_another_environment() {
+    let name = "such_a_process_is_also_killed_if_it_has_another_environment";
+    alone(name, nothing_outlives_the_demote(&starts_late("env -i", ENDS_PARENT)));
+}
+
+#[test]
+fn a_replica_with_another_environment_that_a_demote_hook_starts_lives_on() {
+    alone("a_replica_with_another_environment_that_a_demote_hook_starts_lives_on", async {
+        let bench = Bench::new();
+        let replica = "env -i setsid sleep 60 >/dev/null 2>&1 &\necho $! >@/pids";
+        bench.hook("10-a", &format!("[ $1 = demote ] || exit 0\n{replica}"));
+        assert_eq!(bench.promote(LONG).await.result, PromoteResult::Ok);
+        assert!(bench.demote(LONG, false).await.all_ok());
+        assert!(lives(bench.pids()[0]));
+        assert!(kill_leftovers(&bench.spared).await.is_empty());
+    });
 }
 
 #[test]

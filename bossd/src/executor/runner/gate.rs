@@ -28,8 +28,9 @@ use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncRead, AsyncReadExt};
 
 use super::hook_program::HookProgram;
+use crate::executor::stamp::{self, Origin};
 use crate::hooks::kept::start;
-use crate::hooks::plan::Call;
+use crate::hooks::plan::{Call, EVENT, HookEvent, RUN_DIRECTORY};
 use crate::hooks::startable;
 use crate::own_program::{OWN_PROGRAM, own_path};
 
@@ -131,6 +132,7 @@ fn wait(asked: HookSource) -> io::Result<Option<HookCommand>> {
         HookSource::Copy(call) => HookCommand::of_arguments(call, true),
     };
     give_up_oom_score();
+    command.iter().for_each(HookCommand::stamp);
     let mut signal = [0; GO.len()];
     input.read_exact(&mut signal)?;
     Ok(command.filter(|_| signal == GO))
@@ -170,6 +172,19 @@ pub(super) fn execute(
 }
 
 impl HookCommand {
+    /// Stamps this process if the hook sets up the work of the boss.
+    fn stamp(&self) {
+        let value = |wanted: &str| {
+            self.environment.iter().find(|(name, _)| name == wanted).map(|(_, value)| value)
+        };
+        let is_event = |event: &HookEvent| value(EVENT).is_some_and(|it| it == event.as_str());
+        if [HookEvent::Promote, HookEvent::Reassert].iter().any(is_event)
+            && let Some(run_directory) = value(RUN_DIRECTORY)
+        {
+            stamp::put(Origin::Promote, Path::new(run_directory));
+        }
+    }
+
     fn of_arguments(call: Vec<OsString>, is_copy: bool) -> Option<Self> {
         let mut call = call.into_iter();
         let copy_of = if is_copy { Some(call.next()?) } else { None };

@@ -26,6 +26,7 @@ pub mod unit_name;
 
 use std::borrow::Cow;
 use std::cell::OnceCell;
+use std::path::Path;
 use std::pin::Pin;
 
 use election::Span;
@@ -66,6 +67,14 @@ impl Runner {
     pub fn promote_begins(&self) {
         if let Self::Direct(direct) = self {
             direct.processes().promote_begins();
+        }
+    }
+
+    /// Call this before the demote that follows the death of an executor. Daemons of its promote hooks that
+    /// still run after the demote hooks are then ended like any other work of the boss.
+    pub fn inherit_work(&self, run_directory: &Path) {
+        if let Self::Direct(direct) = self {
+            direct.processes().inherit_work(run_directory.to_owned());
         }
     }
 

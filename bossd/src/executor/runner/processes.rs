@@ -6,6 +6,7 @@
 
 use std::cell::Cell;
 use std::io;
+use std::path::PathBuf;
 use std::pin::{Pin, pin};
 use std::rc::Rc;
 use std::sync::Arc;
@@ -110,6 +111,12 @@ impl HookProcesses {
         self.background.set(Whose::Promote);
         self.work.set(Whose::Promote);
         self.tell(Searches::promote_begins);
+    }
+
+    /// As `Runner::inherit_work`.
+    pub(super) fn inherit_work(&self, run_directory: PathBuf) {
+        self.work.set(Whose::Promote);
+        self.tell(move |searches| searches.inherit_work(&run_directory));
     }
 
     /// As `Runner::demote_begins`.

@@ -23,6 +23,7 @@ use crate::executor::environs::Environs;
 use crate::executor::runner::survivors::Survivors;
 use crate::executor::runner::tree::orphans::{TasksOf, orphans};
 use crate::executor::runner::tree::{Spared, SparedGuard, Watched};
+use crate::executor::stamp::{Origin, Stamp};
 use crate::executor::starter::Starter;
 use crate::executor::supervise::{Restart, Restarts};
 use crate::journal;
@@ -321,10 +322,14 @@ async fn end_programs(
         tokio::task::spawn_blocking(move || orphans(&spared)).await.unwrap_or_default()
     };
     let below = end_trees(worker, &find, &spared).await;
-    let mut environs = Environs::of(MARK, &worker.to_string()).among_orphans();
+    let of_worker = || Environs::of(MARK, &worker.to_string());
+    let mut environs = of_worker().or_disguised(Stamp::of_any(Origin::Worker)).among_orphans();
     let mut left = end_orphans(&mut environs, find).await;
+    let marked = of_worker().search(left.clone()).await.having;
+    left.retain(|pid| !below.contains(pid));
+    left.extend(below);
     // Nothing tells whether these belong to a task, if there was any.
-    let unmarked: Vec<_> = below.into_iter().filter(|pid| !left.contains(pid)).collect();
+    let unmarked: Vec<_> = left.iter().copied().filter(|pid| !marked.contains(pid)).collect();
     for (_, survivors) in survivors.iter().filter(|_| was_exclusive) {
         survivors.add(&unmarked);
         survivors.add(environs.in_place_of_unsearched());
@@ -332,7 +337,6 @@ async fn end_programs(
             await_unread(pid, &environs, survivors);
         }
     }
-    left.extend(unmarked);
     if left.is_empty() {
         return;
     }

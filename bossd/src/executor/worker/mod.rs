@@ -27,7 +27,7 @@ use election::Span;
 use crate::clock::{self, AlarmTimer};
 
 /// The hidden option of bossd.
-const OPTION: &str = "--worker";
+pub(super) const OPTION: &str = "--worker";
 
 /// Only the programs of a worker have this variable. Its value is the process id of the worker.
 pub(super) const MARK: &str = "BOSS_WORKER";

@@ -21,6 +21,7 @@ use super::{Rest, checks, score, store_program, tasks};
 use crate::config::{self, Config};
 use crate::executor::runner::gate::give_up_oom_score;
 use crate::executor::runner::tree::{Spared, become_subreaper, kill_leftovers, reap_adopted};
+use crate::executor::stamp::{self, Origin};
 use crate::local_task::spawn_local;
 use crate::{ipc, journal, logging, memory, parent, sysexits};
 
@@ -130,6 +131,7 @@ async fn serve() -> io::Result<()> {
 
 fn handle(works: &mut [Box<dyn Work>], message: &ToWorker) {
     if let ToWorker::Configuration { sources, host_name, run_directory, shadow } = message {
+        stamp::put(Origin::Worker, run_directory);
         // The executor has checked it.
         match config::parse_kept(sources, host_name) {
             Ok(mut config) => {

@@ -14,6 +14,7 @@ mod daemon_errors;
 mod deaths;
 mod demote_again;
 mod demote_reasons;
+mod disguised;
 mod disk;
 mod drain;
 mod election;

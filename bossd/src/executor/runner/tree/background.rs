@@ -103,9 +103,7 @@ impl BackgroundProcesses {
         let mut left = self.left.take();
         left.iter_mut().for_each(HookLeftovers::tell);
         let known: BTreeSet<_> = left.into_iter().flat_map(|left| left.processes).collect();
-        if known.is_empty() {
-            return Vec::new();
-        }
+        // Also if none is known: the looks can miss a process that is just detaching itself.
         let survivors = kill_repeatedly(known, None, |tree| self.left_by_hooks(tree)).await;
         self.left_alone.borrow_mut().extend(survivors.iter().copied().filter_map(Process::read));
         reap_adopted(&self.spared);
@@ -154,7 +152,9 @@ impl BackgroundProcesses {
     fn orphans(&self, tree: &ProcessTree) -> Vec<Process> {
         let mut found = adopted(tree, &self.spared);
         let left_alone = self.left_alone.borrow();
-        found.retain(|process| !left_alone.contains(process) && is_where_we_are(process.pid));
+        // The groups of an ended process are lost. A search must go on after it, for what it has started.
+        let may_be_ours = |it: &Process| is_where_we_are(it.pid) || !it.still_lives();
+        found.retain(|process| !left_alone.contains(process) && may_be_ours(process));
         found
     }
 }

@@ -17,6 +17,7 @@ use super::{
 };
 use crate::config::TaskTime;
 use crate::executor::environs::Environs;
+use crate::executor::stamp::{Origin, Stamp};
 use crate::executor::worker::MARK;
 
 /// All tasks have this variable with the value of `when`, unless they have changed their environment.
@@ -122,7 +123,7 @@ pub async fn kill_worker(whose: TasksOf, worker: Option<u32>, spared: &Spared) -
         // From here on it starts nothing.
         let _ = send(Pid::from_raw(worker.pid), Signal::SIGSTOP);
     }
-    let mut environs = whose.search().among_orphans();
+    let mut environs = whose.search().or_disguised(Stamp::of_any(Origin::Worker)).among_orphans();
     let mut earlier = orphans(spared);
     let of_earlier = async {
         let mut left = Vec::new();

@@ -1,5 +1,6 @@
 //! What the thread of `runner::processes` does, and what it remembers between two requests.
 
+use std::path::Path;
 use std::rc::Rc;
 
 use super::background::BackgroundProcesses;
@@ -26,6 +27,11 @@ impl Searches {
     /// Call this before the first promote hook.
     pub fn promote_begins(&self) {
         self.work.promote_begins();
+    }
+
+    /// Call this after the death of an executor ([`BossWork::inherit`]).
+    pub fn inherit_work(&self, run_directory: &Path) {
+        self.work.inherit(run_directory);
     }
 
     /// Call this before the first demote hook. `ends_background` tells whether background processes

@@ -4,6 +4,7 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
+use std::path::Path;
 use std::pin::pin;
 
 use election::Span;
@@ -17,6 +18,7 @@ use super::{
 };
 use crate::clock;
 use crate::executor::environs::Environs;
+use crate::executor::stamp::{Origin, Stamp};
 use crate::hooks::plan::{EVENT, HookEvent};
 use crate::journal;
 
@@ -36,6 +38,8 @@ enum WorkStage {
     Promoted { others: Family },
     /// A demote has begun, when the work consisted of these processes.
     Demoting { others: Family, work: Family },
+    /// An executor has died, and processes with this stamp have outlived it. They are not below this process.
+    Inherited(Stamp),
 }
 
 /// Processes, with their process groups. A process that is orphaned later is recognized by its
@@ -78,6 +82,15 @@ impl BossWork {
         self.stage.replace(WorkStage::Promoted { others });
     }
 
+    /// Takes over the work of a dead executor. Usually there is none, and then the demote needs no further
+    /// search among all processes.
+    pub fn inherit(&self, run_directory: &Path) {
+        let stamp = Stamp::of(Origin::Promote, run_directory);
+        if !stamp.processes().is_empty() {
+            self.stage.replace(WorkStage::Inherited(stamp));
+        }
+    }
+
     /// Call this before the first demote hook. If an earlier demote has failed, the work is what it
     /// was then.
     pub fn demote_begins(&self) {
@@ -96,7 +109,22 @@ impl BossWork {
     /// Ends the work after the last demote hook. Until `cut` ends, the processes have
     /// [`super::UNTIL_KILL`] to handle SIGTERM. Returns those that have survived SIGKILL.
     pub async fn end(&self, transition: &str, cut: impl Future) -> Vec<i32> {
-        let WorkStage::Demoting { others, work } = self.stage.take() else { return Vec::new() };
+        match self.stage.take() {
+            WorkStage::Demoting { others, work } => {
+                self.end_own(others, work, transition, cut).await
+            }
+            WorkStage::Inherited(stamp) => end_inherited(stamp, transition, cut).await,
+            WorkStage::Nothing | WorkStage::Promoted { .. } => Vec::new(),
+        }
+    }
+
+    async fn end_own(
+        &self,
+        others: Family,
+        work: Family,
+        transition: &str,
+        cut: impl Future,
+    ) -> Vec<i32> {
         let work = RefCell::new(work);
         let orphans = |tree: &ProcessTree| {
             let mut found = adopted(tree, &self.spared);
@@ -122,19 +150,8 @@ impl BossWork {
         };
         let found = living();
         tell(transition, &found);
-        if has_time && !found.is_empty() {
-            signal(&found, Signal::SIGTERM);
-            let politely = async {
-                let give_up = clock::now().plus(super::UNTIL_KILL);
-                while !living().is_empty() && !give_up.over_when_either(clock::now()) {
-                    pause_or_yield(BETWEEN_LOOKS).await;
-                }
-            };
-            tokio::select! {
-                biased;
-                _ = cut => {}
-                () = politely => {}
-            }
+        if has_time {
+            terminate(&found, || !living().is_empty(), cut).await;
         }
         let mut left = kill_repeatedly(living(), None, orphans).await;
         // Until its kill, the work can have left more orphans. No demote succeeds before this has ended.
@@ -156,6 +173,39 @@ impl BossWork {
     }
 }
 
+async fn end_inherited(stamp: Stamp, transition: &str, cut: impl Future) -> Vec<i32> {
+    let stamped = |_: &ProcessTree| {
+        stamp.processes().into_iter().filter_map(Process::read).filter(|it| it.lives).collect()
+    };
+    let tree = ProcessTree::look();
+    let found = Family::of(&tree, stamped(&tree)).processes;
+    if found.is_empty() {
+        return Vec::new();
+    }
+    tell(transition, &found);
+    terminate(&found, || found.iter().any(Process::still_lives), cut).await;
+    // The search among all processes is slow, so these do not wait for it.
+    let living: BTreeSet<_> = found.into_iter().filter(Process::still_lives).collect();
+    signal(&living, Signal::SIGKILL);
+    kill_repeatedly(living, None, stamped).await
+}
+
+/// Sends SIGTERM, and waits while `any_lives`. Does nothing if `cut` has ended.
+async fn terminate(found: &BTreeSet<Process>, any_lives: impl Fn() -> bool, cut: impl Future) {
+    let politely = async {
+        signal(found, Signal::SIGTERM);
+        let give_up = clock::now().plus(super::UNTIL_KILL);
+        while !found.is_empty() && any_lives() && !give_up.over_when_either(clock::now()) {
+            pause_or_yield(BETWEEN_LOOKS).await;
+        }
+    };
+    tokio::select! {
+        biased;
+        _ = cut => {}
+        () = politely => {}
+    }
+}
+
 fn tell(transition: &str, found: &BTreeSet<Process>) {
     if !found.is_empty() {
         warn!(
@@ -170,7 +220,8 @@ fn tell(transition: &str, found: &BTreeSet<Process>) {
 }
 
 /// Finds the orphans of the work that their process groups do not tell: the group is newer than the
-/// demote, or has reused the number of an older one. Their environment has the event of their hook.
+/// demote, or has reused the number of an older one. They have the stamp of a promote, or at least
+/// its event in their environment.
 struct LateOrphans<'w> {
     spared: &'w Spared,
     others: &'w Family,
@@ -184,7 +235,7 @@ impl<'w> LateOrphans<'w> {
         Self { spared, others, searches: [HookEvent::Promote, HookEvent::Reassert].map(search) }
     }
 
-    /// Adds them to `work`, and returns them.
+    /// Adds some of them to `work`, and returns those. Returns nothing only if there are none.
     async fn add_to(&mut self, work: &RefCell<Family>) -> BTreeSet<Process> {
         loop {
             let tree = ProcessTree::look();
@@ -193,6 +244,12 @@ impl<'w> LateOrphans<'w> {
                 !work.borrow().processes.contains(process)
                     && !self.others.processes.contains(process)
             });
+            let is_stamped = |process: &Process| Stamp::of_any(Origin::Promote).is_on(process.pid);
+            let stamped = Family::of(&tree, unknown.iter().copied().filter(is_stamped));
+            if !stamped.processes.is_empty() {
+                work.borrow_mut().add(&stamped);
+                return stamped.processes;
+            }
             let (mut marked, mut must_repeat) = (Vec::new(), false);
             for at in 0..self.searches.len() {
                 let unread: Vec<_> = self.searches.iter().flat_map(Environs::unread).collect();

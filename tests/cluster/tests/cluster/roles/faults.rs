@@ -1,6 +1,7 @@
 //! A role ends before another member gets it, although a process of bossd stands still or dies.
 
 use super::*;
+use crate::disguised::{DAEMON, kill_executor_and_worker};
 
 #[test]
 fn a_role_ends_by_itself_if_the_elector_stands_still_before_another_member_gets_it() {
@@ -144,6 +145,23 @@ fn a_task_of_a_role_ends_with_each_process_of_bossd_that_is_killed() {
     task.judge();
     let boss = bed.boss();
     bed.judge(Some(&boss));
+}
+
+#[test]
+fn the_stand_in_ends_a_daemon_of_a_role_that_has_another_environment() {
+    let mut plan = plan();
+    // The demote of a boss would end it too.
+    plan.members[2].priority = 200;
+    let mut bed = Bed::prepare(&plan);
+    let task = Task::with_script(&bed, DAEMON);
+    bed.start_all().expect("started");
+    bed.make_boss(2);
+    let first = green(&mut bed, None);
+    let count = task.runs_on(&bed, first, 0);
+    kill_executor_and_worker(&bed, first);
+    let second = green(&mut bed, Some(first));
+    task.runs_on(&bed, second, count);
+    task.judge();
 }
 
 #[test]

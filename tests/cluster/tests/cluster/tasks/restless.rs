@@ -83,8 +83,11 @@ fn it_ends_with_a_worker_that_hangs() {
 
 #[test]
 fn it_ends_with_a_worker_that_is_killed() {
-    never_runs_twice(3, "", |bed| {
-        let boss = whole(bed);
-        kill(worker(bed, boss.index), Signal::SIGKILL).expect("ours");
-    });
+    // Each way leaves only one sign of its origin.
+    for prefix in ["env -i", "prlimit --locks=unlimited"] {
+        never_runs_twice(3, prefix, |bed| {
+            let boss = whole(bed);
+            kill(worker(bed, boss.index), Signal::SIGKILL).expect("ours");
+        });
+    }
 }
