@@ -18,7 +18,7 @@ use tokio::sync::mpsc;
 
 use super::runner::cgroup::is_where_we_are;
 use super::stamp::Stamp;
-use super::worker;
+use super::{lock, worker};
 use crate::clock;
 use crate::proc_stat::ProcStat;
 use loading::{InExec, Loading};
@@ -57,6 +57,8 @@ struct EnvironQuestion {
     is_start: bool,
     /// See [`Environs::or_disguised`].
     of_worker: Option<Stamp>,
+    /// See [`Environs::of_instance`].
+    run_directory: Option<PathBuf>,
 }
 
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -87,6 +89,14 @@ impl Environs {
         Self::new(Path::new("/proc"), name, Path::new(value))
     }
 
+    /// The same for a variable with the run directory. A bossd in a container may have the same path, and its
+    /// processes are left out.
+    pub(super) fn of_instance(name: &str, run_directory: &Path) -> Self {
+        let mut search = Self::new(Path::new("/proc"), name, run_directory);
+        Arc::make_mut(&mut search.question).run_directory = Some(run_directory.to_owned());
+        search
+    }
+
     /// As [`Self::new`], for all values that start like this.
     pub(super) fn starting(proc: &Path, name: &str, value: &str) -> Self {
         Self::ask_for(proc, name, Path::new(value), true)
@@ -94,7 +104,13 @@ impl Environs {
 
     fn ask_for(proc: &Path, name: &str, value: &Path, is_start: bool) -> Self {
         let wanted = format!("{name}={}", value.display()).into_bytes();
-        let question = EnvironQuestion { proc: proc.to_owned(), wanted, is_start, of_worker: None };
+        let question = EnvironQuestion {
+            proc: proc.to_owned(),
+            wanted,
+            is_start,
+            of_worker: None,
+            run_directory: None,
+        };
         Self {
             question: Arc::new(question),
             held: Vec::new(),
@@ -254,7 +270,9 @@ impl EnvironQuestion {
             if self.is_start { variable.starts_with(&self.wanted) } else { variable == self.wanted }
         };
         if environment.split(|byte| *byte == 0).any(is_wanted) {
-            return Some(EnvironAnswer::Has(pid));
+            let is_foreign =
+                self.run_directory.as_ref().is_some_and(|it| lock::sees_another(pid, it));
+            return (!is_foreign).then_some(EnvironAnswer::Has(pid));
         }
         let is_new = environment.is_empty() && about("cmdline").is_empty();
         let disguised = || self.is_disguised(pid, &environment).then_some(EnvironAnswer::Has(pid));

@@ -5,7 +5,7 @@
 
 use std::fs::{self, File, Permissions};
 use std::io::{self, Write};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt, PermissionsExt};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::Path;
 use std::thread;
 use std::time::Duration;
@@ -62,6 +62,19 @@ pub(super) fn mark_as_clean_up(lock: &mut Flock<File>) {
 /// lock.
 pub(super) fn is_held(run_directory: &Path) -> bool {
     matches!(LockHolder::of(&run_directory.join("lock")), LockHolder::Daemon | LockHolder::CleanUp)
+}
+
+/// Returns whether a process is in a container that has a bossd of its own with this run directory. A hook
+/// that has put itself into a sandbox sees the lock of this bossd, or none. This may wait for a disk.
+pub(super) fn sees_another(pid: i32, run_directory: &Path) -> bool {
+    let namespace = |process: &str| fs::read_link(format!("/proc/{process}/ns/pid")).ok();
+    let lock = |process: &str| {
+        let lock = fs::metadata(format!("/proc/{process}/root{}/lock", run_directory.display()));
+        lock.ok().map(|lock| (lock.dev(), lock.ino()))
+    };
+    let theirs = pid.to_string();
+    namespace(&theirs).zip(namespace("self")).is_some_and(|(theirs, ours)| theirs != ours)
+        && lock(&theirs).zip(lock("self")).is_some_and(|(theirs, ours)| theirs != ours)
 }
 
 /// Returns `None` if the holder may still live, or is just dying. A second lock file lets only one
