@@ -1,5 +1,5 @@
-//! Direct system calls: to reboot this host by force, to drop capabilities, to free memory, and to
-//! avoid waits for the CPU.
+//! Direct system calls: to reboot this host by force, to drop capabilities, to read limits, to free
+//! memory, and to avoid waits for the CPU.
 //!
 //! A boss whose loop stops for the length of a lease loses the lease. So the election
 //! thread runs with realtime priority, where the limits allow it.
@@ -75,6 +75,18 @@ pub fn drop_capabilities(except: u64) -> io::Result<()> {
     let done = unsafe { libc::syscall(libc::SYS_capset, header.as_ptr(), sets.as_ptr()) };
     Errno::result(done)?;
     Ok(())
+}
+
+/// Returns the soft and the hard limit of a process for file locks. The kernel tells them for processes of
+/// the same user, and with `CAP_SYS_RESOURCE`.
+#[expect(unsafe_code, reason = "the safe wrapper in rustix always sets the limit")]
+pub fn limit_of_locks(pid: i32) -> Result<(u64, u64), Errno> {
+    let mut limit = libc::rlimit64 { rlim_cur: 0, rlim_max: 0 };
+    // SAFETY: the kernel writes one rlimit64 behind the last pointer, which lives through the call. The null
+    // pointer sets nothing.
+    let done =
+        unsafe { libc::prlimit64(pid, libc::RLIMIT_LOCKS, std::ptr::null(), &raw mut limit) };
+    Errno::result(done).map(|_| (limit.rlim_cur, limit.rlim_max))
 }
 
 /// Returns whether the disk failed, as opposed to its contents being wrong. A retry may succeed

@@ -2,6 +2,7 @@
 //! result correctly.
 
 use std::fs;
+use std::io::Write;
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::ExitStatusExt;
 use std::path::PathBuf;
@@ -314,6 +315,22 @@ fn a_hook_that_a_dead_executor_left_running_is_ended_before_the_demote() {
     // It has ended, or has already released its memory. By itself it would still sleep.
     let status = promote.wait().unwrap();
     assert_eq!(status.signal(), Some(9), "it would have acted after the demote");
+}
+
+/// For example, the operator has logged in through an sshd that a promote hook has started.
+#[test]
+fn a_clean_up_below_a_daemon_of_a_promote_ends_that_daemon_and_not_itself() {
+    let bench = Bench::new(0, "").acted();
+    let daemon = "\"$0\" \"$@\"; echo it lives";
+    let mut gate = Command::new(BOSSD);
+    gate.args(["--gate", "/usr/bin/env", "-i", "/bin/sh", "-c", daemon, BOSSD, "--clean-up"]);
+    gate.env("BOSS_EVENT", "promote").env("BOSS_RUN_DIRECTORY", bench.path("run"));
+    let mut gate = bench.with(gate, &[]);
+    let mut daemon = gate.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+    daemon.stdin.take().unwrap().write_all(b"!").unwrap();
+    // The output ends with the clean-up.
+    assert_eq!(daemon.wait_with_output().unwrap().status.signal(), Some(9));
+    assert_eq!(bench.marker().read(), Marker::Idle { epoch: Epoch(7) });
 }
 
 #[test]

@@ -13,10 +13,13 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use election::Span;
+use nix::errno::Errno;
+use nix::sys::signal::kill;
 use nix::unistd::{Pid, gettid};
 use tokio::sync::mpsc;
 
 use super::runner::cgroup::is_where_we_are;
+use super::runner::tree::orphans::TasksOf;
 use super::stamp::Stamp;
 use super::{lock, worker};
 use crate::clock;
@@ -56,7 +59,7 @@ struct EnvironQuestion {
     /// The value may be longer.
     is_start: bool,
     /// See [`Environs::or_disguised`].
-    of_worker: Option<Stamp>,
+    of_worker: Option<(Stamp, Option<TasksOf>)>,
     /// See [`Environs::of_instance`].
     run_directory: Option<PathBuf>,
 }
@@ -121,10 +124,10 @@ impl Environs {
         }
     }
 
-    /// Also finds the programs of a worker with this stamp that have lost its variable. Any of them may belong
-    /// to the wanted task.
-    pub(super) fn or_disguised(mut self, of_worker: Stamp) -> Self {
-        Arc::make_mut(&mut self.question).of_worker = Some(of_worker);
+    /// Also finds the programs of a worker with this stamp that may belong to a task of this kind: all whose
+    /// environment does not name something else. `None` stands for all programs.
+    pub(super) fn or_disguised(mut self, of_worker: Stamp, whose: Option<TasksOf>) -> Self {
+        Arc::make_mut(&mut self.question).of_worker = Some((of_worker, whose));
         self
     }
 
@@ -290,25 +293,25 @@ impl EnvironQuestion {
         // Without a program it has begun to exit, perhaps only after its state was read.
         let ends = is_new || is_cut || stat.has_ended() || stat.is_exiting();
         if ends {
-            return Some(EnvironAnswer::Ends(pid));
+            // A process may live on without its main thread.
+            let lives = stat.has_ended() && stat.threads().is_some_and(|threads| threads > 1);
+            return lives.then(disguised).flatten().or(Some(EnvironAnswer::Ends(pid)));
         }
         // It may have been reaped before its stamp was read.
-        let has_vanished = || self.of_worker.is_some() && !self.path(pid, "stat").exists();
+        let has_vanished =
+            || self.of_worker.is_some() && kill(Pid::from_raw(pid), None) == Err(Errno::ESRCH);
         disguised().or_else(|| has_vanished().then_some(EnvironAnswer::Ends(pid)))
     }
 
     fn is_disguised(&self, pid: i32, environment: &[u8]) -> bool {
-        let is_mark = |variable: &[u8]| {
-            variable.strip_prefix(worker::MARK.as_bytes()).is_some_and(|it| it.starts_with(b"="))
-        };
+        let Some((stamp, whose)) = self.of_worker else { return false };
+        let names_other = |variable| whose.is_some_and(|whose| whose.exclude(variable));
         // A worker whose executor has ended kills its programs, and misses none of them.
         let is_worker = || {
             let words = fs::read(self.path(pid, "cmdline")).unwrap_or_default();
             words.split(|byte| *byte == 0).skip(1).eq([worker::OPTION.as_bytes(), b""])
         };
-        self.of_worker.is_some_and(|stamp| stamp.is_on(pid))
-            && !environment.split(|byte| *byte == 0).any(is_mark)
-            && !is_worker()
+        stamp.is_on(pid) && !environment.split(|byte| *byte == 0).any(names_other) && !is_worker()
     }
 
     fn path(&self, pid: i32, what: &str) -> PathBuf {

@@ -18,6 +18,7 @@ use super::environs::{Environs, ProcessesFound};
 use super::runner::cgroup::{self, ManagerGroups};
 use super::runner::survivors::Survivors;
 use super::runner::tree::Spared;
+use super::runner::tree::orphans::TasksOf;
 use super::runner::unit_name;
 use super::stamp::{Origin, Stamp};
 use super::stand_in;
@@ -70,9 +71,9 @@ impl Leftovers {
 }
 
 /// Ends what hooks of this instance left running. The caller must hold the instance's lock and run
-/// no hook yet.
-pub(super) async fn end(run_directory: &Path, scope: LeftoverScope) -> Leftovers {
-    let mut environs = search(RUN_DIRECTORY, run_directory);
+/// no hook yet. `has_tasks` tells whether the boss has any.
+pub(super) async fn end(run_directory: &Path, scope: LeftoverScope, has_tasks: bool) -> Leftovers {
+    let mut environs = search(RUN_DIRECTORY, run_directory, has_tasks.then_some(TasksOf::Boss));
     let mut survived = end_found(run_directory, scope, &mut environs).await;
     let unread = environs.unread();
     let (ours, others): (Vec<i32>, Vec<i32>) =
@@ -101,8 +102,12 @@ pub(super) async fn end(run_directory: &Path, scope: LeftoverScope) -> Leftovers
 
 /// Ends the tasks of a role that an earlier bossd has left running, after it and its worker were killed.
 /// The conditions of [`end`] apply. Processes that cannot be read count only if this node `had_role`.
-pub(super) async fn end_tasks_of_role(run_directory: &Path, had_role: bool) -> Leftovers {
-    let mut environs = search(OF_ROLE, run_directory);
+pub(super) async fn end_tasks_of_role(
+    run_directory: &Path,
+    had_role: bool,
+    has_tasks: bool,
+) -> Leftovers {
+    let mut environs = search(OF_ROLE, run_directory, has_tasks.then_some(TasksOf::Role));
     let mut survived = end_orphans(&mut environs, async || suspects().collect()).await;
     if !had_role {
         return Leftovers { survived, unread: None };
@@ -121,10 +126,14 @@ pub(super) async fn end_tasks_of_role(run_directory: &Path, had_role: bool) -> L
     Leftovers { survived, unread: Some((environs, ours)) }
 }
 
-/// Returns a search for the processes with this variable, and for daemons of tasks that may have lost it.
-fn search(variable: &str, run_directory: &Path) -> Environs {
-    let of_worker = Stamp::of(Origin::Worker, run_directory);
-    Environs::of_instance(variable, run_directory).or_disguised(of_worker).in_a_hurry()
+/// Returns a search for the processes with this variable, and for daemons of such tasks that may have lost it.
+/// Without tasks, that would find only checks, and no demote must fail because the kernel holds one.
+fn search(variable: &str, run_directory: &Path, tasks: Option<TasksOf>) -> Environs {
+    let search = Environs::of_instance(variable, run_directory).in_a_hurry();
+    match tasks {
+        Some(_) => search.or_disguised(Stamp::of(Origin::Worker, run_directory), tasks),
+        None => search,
+    }
 }
 
 /// Ends a `role` hook of the last run that still runs. It could start the job of the role after the next

@@ -107,10 +107,11 @@ pub(super) async fn daemon(environment: Environment) -> Result<Daemon, ExecutorE
 async fn end_leftovers(config: &Config, scope: LeftoverScope, survivors: &Survivors) -> Leftovers {
     let records = config.node.record_directory();
     let had_role = Record::of_role(&records).known().is_some();
-    let has_tasks = config.tasks.iter().any(|task| TasksOf::Role.include(&task.when));
+    let [has_tasks, boss_has_tasks] = [TasksOf::Role, TasksOf::Boss]
+        .map(|whose| config.tasks.iter().any(|task| whose.include(&task.when)));
     let of_role = async {
         if had_role || has_tasks {
-            leftovers::end_tasks_of_role(&config.node.run_directory, had_role).await
+            leftovers::end_tasks_of_role(&config.node.run_directory, had_role, has_tasks).await
         } else {
             Leftovers::default()
         }
@@ -120,7 +121,7 @@ async fn end_leftovers(config: &Config, scope: LeftoverScope, survivors: &Surviv
         if is_needed { leftovers::end_role_hooks(&records).await } else { Vec::new() }
     };
     let (of_hooks, of_role, of_role_hooks) =
-        tokio::join!(leftovers::end(&records, scope), of_role, of_role_hooks);
+        tokio::join!(leftovers::end(&records, scope, boss_has_tasks), of_role, of_role_hooks);
     of_hooks.count_among(survivors);
     of_role.with(of_role_hooks)
 }

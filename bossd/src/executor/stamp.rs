@@ -3,15 +3,20 @@
 //! resource limits.
 //!
 //! Linux has not enforced the limit for file locks since version 2.4.25, so its soft value can carry a stamp.
-//! Every user can read it, and that waits for no disk. A process loses its stamp if it sets that limit, as a
-//! login session may. It gets none if the hard limit is finite. So the searches use the environment too.
+//! Reading it waits for no disk. A process loses its stamp if it sets that limit, as su(1) and runuser(1) do on
+//! Debian. It gets none if the hard limit is finite. So the searches use the environment too.
 #![allow(clippy::disallowed_methods, reason = "nothing here runs on the permit's loop")]
 
 use std::fs;
 use std::path::Path;
 
+use nix::errno::Errno;
 use nix::libc::rlim_t;
 use nix::sys::resource::{RLIM_INFINITY, Resource, getrlimit, setrlimit};
+use nix::sys::signal::kill;
+use nix::unistd::Pid;
+
+use crate::sys;
 
 /// What has started a process, directly or not.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -40,10 +45,17 @@ impl Stamp {
         Self { origin, instance: None }
     }
 
-    /// Returns whether a process has this stamp. It keeps it until it is reaped.
+    /// Returns whether a process has this stamp, and this one may kill it. It keeps it until it is reaped.
     pub fn is_on(self, pid: i32) -> bool {
-        let limits = fs::read_to_string(format!("/proc/{pid}/limits")).unwrap_or_default();
-        Self::in_limits(&limits).is_some_and(|found| found == self || found.any() == self)
+        let found = match sys::limit_of_locks(pid) {
+            Ok((soft, u64::MAX)) => u32::try_from(soft).ok().and_then(Self::in_value),
+            Ok(_) | Err(Errno::ESRCH) => None,
+            // Root in a container may lack the capability. The file takes ten times as long.
+            Err(_) => kill(Pid::from_raw(pid), None).ok().and_then(|()| {
+                Self::in_limits(&fs::read_to_string(format!("/proc/{pid}/limits")).ok()?)
+            }),
+        };
+        found.is_some_and(|found| found == self || found.any() == self)
     }
 
     /// Returns the processes of this host that have this stamp.
@@ -104,15 +116,18 @@ fn instance(run_directory: &Path) -> u32 {
     crc32fast::hash(name.as_bytes()) & INSTANCE
 }
 
-// The bits of a stamp. Its value fits a kernel with 32 bits, and no round number is near it. A clean-up
-// searches for the stamps of an earlier version, so they must not change.
+// The bits of a stamp. Its value fits a kernel with 32 bits. A clean-up searches for the stamps of an
+// earlier version, so they must not change.
 const BASE: u32 = 0x6000_0000;
 const INSTANCE: u32 = 0x0fff_fffe;
 const ORIGIN: u32 = 1;
 
 #[cfg(test)]
 mod tests {
-    use std::process::Command;
+    use std::os::unix::process::CommandExt;
+    use std::process::{Command, Stdio};
+
+    use nix::unistd::Uid;
 
     use super::*;
     use crate::testing::alone;
@@ -136,6 +151,26 @@ mod tests {
             }
             child.kill().expect("our child");
             child.wait().expect("our child");
+        });
+    }
+
+    #[test]
+    fn root_with_few_capabilities_reads_the_stamp_of_another_user_if_it_may_kill_the_process() {
+        if !Uid::effective().is_root() {
+            return println!("SKIPPED root_with_few_capabilities_reads_the_stamp: not root");
+        }
+        alone(|| {
+            const CAP_KILL: u64 = 1 << 5;
+            put(Origin::Promote, Path::new("/run/boss"));
+            let mut cat = Command::new("cat");
+            let mut child = cat.uid(65_534).stdin(Stdio::piped()).spawn().expect("cat");
+            let pid = child.id().cast_signed();
+            for kept in [CAP_KILL, 0] {
+                sys::drop_capabilities(kept).expect("they may be dropped");
+                assert_eq!(sys::limit_of_locks(pid), Err(Errno::EPERM));
+                assert_eq!(Stamp::of_any(Origin::Promote).is_on(pid), kept == CAP_KILL);
+            }
+            child.wait().expect("it ends with its input");
         });
     }
 

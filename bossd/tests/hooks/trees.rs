@@ -8,6 +8,7 @@ use bossd::executor::runner::tree::orphans::TasksOf;
 use bossd::executor::runner::tree::{become_subreaper, kill_leftovers, reap_adopted};
 use bossd::executor::transition::sequence::PromoteResult;
 use bossd::hooks::plan::HookEvent;
+use election::Span;
 
 use crate::scripts::{Bench, LONG, all_gone, end, eventually, lives, run};
 
@@ -35,6 +36,9 @@ pub(crate) fn alone_in(module: &str, test: &str, body: impl Future<Output = ()>)
         .output()
         .unwrap();
     let said = String::from_utf8_lossy(&again.stdout);
+    if let Some((_, why)) = said.split_once("SKIPPED") {
+        println!("SKIPPED{}", why.lines().next().unwrap_or_default());
+    }
     assert!(
         again.status.success() && said.contains("1 passed"),
         "{said}\n{}",
@@ -229,6 +233,46 @@ fn a_demote_hook_runs_beside_nothing_and_leaves_nothing_in_the_background() {
         assert!(demoted.all_ok() && demoted.left.is_empty(), "{:?}", demoted.steps);
         assert_eq!(bench.pids().len(), 2);
         assert!(bench.pids().iter().all(|pid| !lives(*pid)));
+    });
+}
+
+/// A file system below `disk`, which is thawed and unmounted on drop.
+struct Disk(tempfile::TempDir);
+
+impl Disk {
+    fn mount() -> Option<Self> {
+        let disk = Self(tempfile::tempdir().unwrap());
+        let makes = "mkdir disk && truncate -s 16M image && mkfs.ext4 -q image";
+        disk.run(&format!("{makes} && mount -o loop image disk")).then_some(disk)
+    }
+
+    fn run(&self, script: &str) -> bool {
+        let output = Command::new("sh").args(["-c", script]).current_dir(&self.0).output();
+        output.is_ok_and(|output| output.status.success())
+    }
+}
+
+impl Drop for Disk {
+    fn drop(&mut self) {
+        self.run("mountpoint disk && { fsfreeze --unfreeze disk; umount --lazy disk; }");
+    }
+}
+
+/// A process of a promote would keep the operator from declaring the demote done.
+#[test]
+fn a_demote_hook_that_survives_its_kill_does_not_pass_for_a_process_of_the_promote() {
+    let name = "a_demote_hook_that_survives_its_kill_does_not_pass_for_a_process_of_the_promote";
+    alone(name, async {
+        let Some(disk) = Disk::mount().filter(|disk| disk.run("fsfreeze --freeze disk")) else {
+            return println!("SKIPPED {name}: this user cannot mount and freeze a file system");
+        };
+        let bench = Bench::ending_background();
+        let file = disk.0.path().join("disk/file");
+        let hangs = format!("[ -e @/pids ] && exit\necho $$ >@/pids\n: >{}", file.display());
+        bench.hook("10-a", &hangs);
+        let first = bench.demote(Span::from_secs(3), true).await;
+        assert_eq!(first.steps[0].left, bench.pids());
+        assert_eq!(bench.demote(LONG, true).await.left, [0; 0]);
     });
 }
 

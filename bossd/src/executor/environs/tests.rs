@@ -5,6 +5,8 @@ use nix::unistd::mkfifo;
 use tempfile::TempDir;
 
 use super::*;
+use crate::executor::stamp::{self, Origin};
+use crate::testing::alone;
 
 const RUN: &str = "/run/boss";
 
@@ -106,4 +108,33 @@ async fn the_search_gives_up_after_several_processes_that_block() {
     assert_eq!(environs.held(), [1, 2, 3]);
     assert!(environs.gave_up());
     pipes[..3].iter().for_each(|pipe| let_go(pipe));
+}
+
+#[test]
+fn a_stamped_process_counts_unless_it_is_known_to_be_no_such_task() {
+    alone(|| {
+        stamp::put(Origin::Worker, Path::new(RUN));
+        let pid = std::process::id().cast_signed();
+        let is_found = |environment: &str, words: &str, (state, threads): (&str, u32)| {
+            let proc = with(&[(pid, environment)]);
+            let own = proc.path().join(pid.to_string());
+            let stat = format!("1 (a) {state} {}{threads}", "0 ".repeat(16));
+            let sizes = format!(" {}9 {}0 {}", "0 ".repeat(5), "0 ".repeat(23), environment.len());
+            fs::write(own.join("stat"), stat + &sizes).expect("written");
+            fs::write(own.join("cmdline"), words.replace(' ', "\0")).expect("written");
+            let search = Environs::new(proc.path(), "BOSS_RUN", Path::new(RUN))
+                .or_disguised(Stamp::of(Origin::Worker, Path::new(RUN)), Some(TasksOf::Boss));
+            matches!(search.question.ask_about(pid), Some(EnvironAnswer::Has(_)))
+        };
+        // A title may overwrite only the beginning.
+        for rest in ["", "title BOSS_WORKER=7", "BOSS_WHEN=boss BOSS_WORKER=7"] {
+            assert!(is_found(rest, "redis ", ("S", 1)), "{rest}");
+        }
+        for other in ["BOSS_CHECK=web", "BOSS_STORE=7-1", "BOSS_WHEN=always", "BOSS_WHEN=role:a"] {
+            assert!(!is_found(other, "redis ", ("S", 1)), "{other}");
+        }
+        assert!(!is_found("", "bossd --worker ", ("S", 1)));
+        assert!(is_found("", "", ("Z", 2)), "only its main thread has ended");
+        assert!(!is_found("", "", ("Z", 1)));
+    });
 }

@@ -4,6 +4,9 @@ use std::io::{BufRead, BufReader, Write};
 use std::process::{Command, Stdio};
 
 use super::*;
+use crate::executor::bench::run;
+use crate::executor::stamp;
+use crate::testing::alone;
 
 fn sleeper(run_directory: &Path) -> std::process::Child {
     let mut command = Command::new("sleep");
@@ -16,9 +19,9 @@ async fn a_hook_of_a_dead_executor_is_ended_and_that_of_another_instance_is_not(
     let directory = tempfile::tempdir().expect("a directory");
     let (ours, theirs) = (directory.path().join("run"), directory.path().join("run2"));
     let (mut hook, mut other) = (sleeper(&ours), sleeper(&theirs));
-    end(&ours, LeftoverScope::Units).await;
+    end(&ours, LeftoverScope::Units, false).await;
     assert!(hook.try_wait().expect("our child").is_none(), "it is no unit");
-    end(&ours, LeftoverScope::All).await;
+    end(&ours, LeftoverScope::All, false).await;
     assert!(hook.wait().expect("our child").code().is_none(), "killed, not ended by itself");
     assert!(other.try_wait().expect("our child").is_none(), "still running");
     other.kill().expect("our child");
@@ -47,7 +50,7 @@ async fn a_hook_in_a_sandbox_is_ended_and_that_of_a_bossd_in_a_container_is_not(
             sandbox.wait().expect("our child");
             return;
         }
-        end(directory.path(), LeftoverScope::All).await;
+        end(directory.path(), LeftoverScope::All, false).await;
         // An error means that it has ended.
         let _ = sandbox.stdin.take().expect("piped").write_all(b"go\n");
         assert_eq!(lines.next().is_some(), lives_on, "{set_up}");
@@ -61,11 +64,11 @@ async fn only_the_tasks_of_a_role_are_ended_with_it() {
     let mut task = Command::new("sleep");
     let mut task = task.arg("60").env(OF_ROLE, directory.path()).spawn().expect("sleep");
     let mut hook = sleeper(directory.path());
-    end(directory.path(), LeftoverScope::All).await;
+    end(directory.path(), LeftoverScope::All, false).await;
     assert!(hook.wait().expect("our child").code().is_none(), "killed");
     assert!(task.try_wait().expect("our child").is_none(), "it is no hook");
     let mut hook = sleeper(directory.path());
-    assert!(end_tasks_of_role(directory.path(), false).await.is_empty());
+    assert!(end_tasks_of_role(directory.path(), false, true).await.is_empty());
     assert!(task.wait().expect("our child").code().is_none(), "killed");
     assert!(hook.try_wait().expect("our child").is_none(), "still running");
     hook.kill().expect("our child");
@@ -116,4 +119,20 @@ fn threads_of_the_kernel_and_what_is_older_than_the_first_hook_are_left_out() {
     assert!(may_be_of_hook(&stat(0, 500), Some(500)));
     assert!(!may_be_of_hook(&stat(0, 499), Some(500)));
     assert!(may_be_of_hook(&ProcStat::parse(b""), Some(500)), "it is gone, or shows nothing");
+}
+
+#[test]
+fn a_program_of_the_worker_without_its_environment_is_ended_only_if_the_boss_has_tasks() {
+    alone(|| {
+        let directory = tempfile::tempdir().expect("a directory");
+        stamp::put(Origin::Worker, directory.path());
+        let mut program = Command::new("sleep").arg("60").env_clear().spawn().expect("sleep");
+        stamp::remove();
+        run(async {
+            end(directory.path(), LeftoverScope::All, false).await;
+            assert!(program.try_wait().expect("our child").is_none(), "it can only be a check");
+            end(directory.path(), LeftoverScope::All, true).await;
+        });
+        assert!(program.wait().expect("our child").code().is_none(), "killed");
+    });
 }

@@ -323,7 +323,8 @@ async fn end_programs(
     };
     let below = end_trees(worker, &find, &spared).await;
     let of_worker = || Environs::of(MARK, &worker.to_string());
-    let mut environs = of_worker().or_disguised(Stamp::of_any(Origin::Worker)).among_orphans();
+    let mut environs =
+        of_worker().or_disguised(Stamp::of_any(Origin::Worker), None).among_orphans();
     let mut left = end_orphans(&mut environs, find).await;
     let marked = of_worker().search(left.clone()).await.having;
     left.retain(|pid| !below.contains(pid));

@@ -36,6 +36,11 @@ pub(super) const MARK: &str = "BOSS_WORKER";
 /// [`RUN_DIRECTORY`](crate::hooks::plan::RUN_DIRECTORY) instead, because they end with the boss.
 pub(super) const OF_ROLE: &str = "BOSS_ROLE_RUN_DIRECTORY";
 
+/// Each program that is no task has one of these variables.
+pub(super) const OF_NO_TASK: [&str; 3] = [program::OF_CHECKS, OF_SCORES, OF_STORE];
+const OF_SCORES: &str = "BOSS_PREFER";
+const OF_STORE: &str = "BOSS_STORE";
+
 /// Waits for `span`. Unlike [`crate::clock::pause`] this cannot fail, because it needs no file
 /// descriptor. No lease and no permit depends on these waits.
 async fn pause(span: Span) {

@@ -49,7 +49,7 @@ impl Work for Score {
             argv: vec![path.clone()],
             user: None,
             environment: Vec::new(),
-            mark: ("BOSS_PREFER", format!("{}-{}", std::process::id(), self.programs)),
+            mark: (super::OF_SCORES, format!("{}-{}", std::process::id(), self.programs)),
             most_output: MOST_OUTPUT,
         };
         let (stop, stopped) = watch::channel(());

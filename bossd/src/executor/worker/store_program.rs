@@ -153,7 +153,7 @@ impl StoreProgram {
             argv: argv(call)?,
             user: present.user.clone(),
             environment: present.environment.clone(),
-            mark: ("BOSS_STORE", format!("{}-{slot}", std::process::id())),
+            mark: (super::OF_STORE, format!("{}-{slot}", std::process::id())),
             most_output: MOST_BYTES + LONGEST_TAG,
         })
     }

@@ -105,9 +105,14 @@ impl BackgroundProcesses {
         let known: BTreeSet<_> = left.into_iter().flat_map(|left| left.processes).collect();
         // Also if none is known: the looks can miss a process that is just detaching itself.
         let survivors = kill_repeatedly(known, None, |tree| self.left_by_hooks(tree)).await;
-        self.left_alone.borrow_mut().extend(survivors.iter().copied().filter_map(Process::read));
+        self.have_survived(&survivors);
         reap_adopted(&self.spared);
         survivors
+    }
+
+    /// Call this with processes that have survived SIGKILL, and are counted as that.
+    pub fn have_survived(&self, pids: &[i32]) {
+        self.left_alone.borrow_mut().extend(pids.iter().copied().filter_map(Process::read));
     }
 
     async fn watch(self: Rc<Self>) {

@@ -18,7 +18,7 @@ use super::{
 use crate::config::TaskTime;
 use crate::executor::environs::Environs;
 use crate::executor::stamp::{Origin, Stamp};
-use crate::executor::worker::MARK;
+use crate::executor::worker::{MARK, OF_NO_TASK};
 
 /// All tasks have this variable with the value of `when`, unless they have changed their environment.
 pub const WHEN: &str = "BOSS_WHEN";
@@ -37,6 +37,17 @@ impl TasksOf {
         match self {
             Self::Boss => *when == TaskTime::Boss,
             Self::Role => matches!(when, TaskTime::Role(_)),
+        }
+    }
+
+    /// Returns whether this `NAME=VALUE` shows that a program of the worker is none of them.
+    pub(in crate::executor) fn exclude(self, variable: &[u8]) -> bool {
+        let variable = String::from_utf8_lossy(variable);
+        match variable.split_once('=') {
+            Some((WHEN, when)) if self == Self::Boss => when != "boss",
+            Some((WHEN, when)) => !when.starts_with("role:"),
+            Some((name, _)) => OF_NO_TASK.contains(&name),
+            None => false,
         }
     }
 
@@ -123,7 +134,8 @@ pub async fn kill_worker(whose: TasksOf, worker: Option<u32>, spared: &Spared) -
         // From here on it starts nothing.
         let _ = send(Pid::from_raw(worker.pid), Signal::SIGSTOP);
     }
-    let mut environs = whose.search().or_disguised(Stamp::of_any(Origin::Worker)).among_orphans();
+    let mut environs =
+        whose.search().or_disguised(Stamp::of_any(Origin::Worker), Some(whose)).among_orphans();
     let mut earlier = orphans(spared);
     let of_earlier = async {
         let mut left = Vec::new();

@@ -71,6 +71,7 @@ impl Searches {
         bystanders: &Bystanders,
     ) -> Vec<i32> {
         let left = kill(main, group, bystanders, &self.spared).await;
+        self.background.have_survived(&left);
         self.reap();
         left
     }

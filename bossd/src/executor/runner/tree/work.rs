@@ -4,12 +4,13 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
+use std::iter::successors;
 use std::path::Path;
 use std::pin::pin;
 
 use election::Span;
 use nix::sys::signal::Signal;
-use nix::unistd::getpgrp;
+use nix::unistd::{getpgrp, getppid};
 use tracing::warn;
 
 use super::{
@@ -174,20 +175,27 @@ impl BossWork {
 }
 
 async fn end_inherited(stamp: Stamp, transition: &str, cut: impl Future) -> Vec<i32> {
+    // For example an sshd through which the operator has started this process. They end last and without
+    // their descendants.
+    let parent = |process: &Process| Process::read(process.parent);
+    let mut above: BTreeSet<_> = successors(Process::read(getppid().as_raw()), parent).collect();
+    above.retain(|process| stamp.is_on(process.pid));
     let stamped = |_: &ProcessTree| {
-        stamp.processes().into_iter().filter_map(Process::read).filter(|it| it.lives).collect()
+        let all = stamp.processes().into_iter().filter_map(Process::read);
+        all.filter(|process| process.lives && !above.contains(process)).collect()
     };
     let tree = ProcessTree::look();
-    let found = Family::of(&tree, stamped(&tree)).processes;
-    if found.is_empty() {
-        return Vec::new();
+    let mut found = Family::of(&tree, stamped(&tree)).processes;
+    tell(transition, &(&found | &above));
+    let mut left = Vec::new();
+    if !found.is_empty() {
+        terminate(&found, || found.iter().any(Process::still_lives), cut).await;
+        found.retain(Process::still_lives);
+        left = kill_repeatedly(found, None, stamped).await;
     }
-    tell(transition, &found);
-    terminate(&found, || found.iter().any(Process::still_lives), cut).await;
-    // The search among all processes is slow, so these do not wait for it.
-    let living: BTreeSet<_> = found.into_iter().filter(Process::still_lives).collect();
-    signal(&living, Signal::SIGKILL);
-    kill_repeatedly(living, None, stamped).await
+    above.retain(Process::still_lives);
+    signal(&above, Signal::SIGKILL);
+    left
 }
 
 /// Sends SIGTERM, and waits while `any_lives`. Does nothing if `cut` has ended.
@@ -235,7 +243,7 @@ impl<'w> LateOrphans<'w> {
         Self { spared, others, searches: [HookEvent::Promote, HookEvent::Reassert].map(search) }
     }
 
-    /// Adds some of them to `work`, and returns those. Returns nothing only if there are none.
+    /// Adds them to `work`, and returns them.
     async fn add_to(&mut self, work: &RefCell<Family>) -> BTreeSet<Process> {
         loop {
             let tree = ProcessTree::look();
@@ -245,11 +253,10 @@ impl<'w> LateOrphans<'w> {
                     && !self.others.processes.contains(process)
             });
             let is_stamped = |process: &Process| Stamp::of_any(Origin::Promote).is_on(process.pid);
-            let stamped = Family::of(&tree, unknown.iter().copied().filter(is_stamped));
-            if !stamped.processes.is_empty() {
-                work.borrow_mut().add(&stamped);
-                return stamped.processes;
-            }
+            let stamped = Family::of(&tree, unknown.iter().copied().filter(is_stamped)).processes;
+            // At once, because the time may end during the slower search.
+            work.borrow_mut().processes.extend(&stamped);
+            unknown.retain(|process| !stamped.contains(process));
             let (mut marked, mut must_repeat) = (Vec::new(), false);
             for at in 0..self.searches.len() {
                 let unread: Vec<_> = self.searches.iter().flat_map(Environs::unread).collect();
@@ -258,12 +265,12 @@ impl<'w> LateOrphans<'w> {
                 marked.extend(found.having);
                 must_repeat |= found.must_repeat;
             }
-            if must_repeat && marked.is_empty() {
+            if must_repeat && marked.is_empty() && stamped.is_empty() {
                 pause_or_yield(BETWEEN_WALKS).await;
                 continue;
             }
             unknown.retain(|process| marked.contains(&process.pid));
-            let found = Family::of(&tree, unknown);
+            let found = Family::of(&tree, unknown.into_iter().chain(stamped));
             work.borrow_mut().add(&found);
             return found.processes;
         }
