@@ -1,8 +1,14 @@
-//! The fields of `/proc/PID/stat` that bossd uses. The numbers are those of proc(5).
+//! The processes in /proc, and the fields of `/proc/PID/stat` that bossd uses. The numbers are those of proc(5).
 
 use std::fs;
 use std::path::Path;
 use std::sync::LazyLock;
+
+/// Returns the ids of the processes or threads in a directory of /proc; none if it cannot be read.
+pub(crate) fn ids_in(directory: impl AsRef<Path>) -> impl Iterator<Item = i32> {
+    let entries = fs::read_dir(directory).into_iter().flatten().flatten();
+    entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok())
+}
 
 /// What follows the name of a process. A process that is gone has no fields.
 #[derive(Debug)]

@@ -27,7 +27,7 @@ use super::worker::orphans::{await_unread, end_orphans, kill_found, kill_trees};
 use crate::clock;
 use crate::hooks::plan::{EVENT, HookEvent, RUN_DIRECTORY};
 use crate::journal;
-use crate::proc_stat::ProcStat;
+use crate::proc_stat::{ProcStat, ids_in};
 
 const PROC: &str = "/proc";
 
@@ -263,9 +263,7 @@ impl UnitGroup {
                 && !about("stat").is_ok_and(|stat| stat.contains(") Z "))
                 && !about("cmdline").is_ok_and(|words| orders_to_stop(&words))
         };
-        let processes = fs::read_dir(PROC).into_iter().flatten().flatten();
-        let pids = processes.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
-        pids.filter(is_other).collect()
+        ids_in(PROC).filter(is_other).collect()
     }
 }
 
@@ -295,9 +293,7 @@ const LOOKS: u32 = 100;
 /// check of one takes five times as long as this one.
 fn suspects() -> impl Iterator<Item = i32> {
     let since = stand_in::since();
-    let processes = fs::read_dir(PROC).into_iter().flatten().flatten();
-    let pids = processes.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
-    pids.filter(move |pid: &i32| {
+    ids_in(PROC).filter(move |pid: &i32| {
         pid.cast_unsigned() != std::process::id() && may_be_of_hook(&ProcStat::of(*pid), since)
     })
 }

@@ -16,6 +16,7 @@ use nix::sys::resource::{RLIM_INFINITY, Resource, getrlimit, setrlimit};
 use nix::sys::signal::kill;
 use nix::unistd::Pid;
 
+use crate::proc_stat::ids_in;
 use crate::sys;
 
 /// What has started a process, directly or not.
@@ -60,9 +61,7 @@ impl Stamp {
 
     /// Returns the processes of this host that have this stamp.
     pub fn processes(self) -> Vec<i32> {
-        let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
-        let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok());
-        pids.filter(|pid| self.is_on(*pid)).collect()
+        ids_in("/proc").filter(|pid| self.is_on(*pid)).collect()
     }
 
     fn any(self) -> Self {

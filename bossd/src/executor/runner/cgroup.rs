@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
+use crate::proc_stat::ids_in;
 use directories::Directories;
 
 /// The control groups of this host's service manager.
@@ -59,12 +60,7 @@ impl ManagerGroups {
             }
             std::thread::sleep(BETWEEN_LOOKS);
         }
-        among(self.all_processes())
-    }
-
-    fn all_processes(&self) -> Vec<i32> {
-        let Ok(processes) = fs::read_dir(&self.proc) else { return Vec::new() };
-        processes.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok()).collect()
+        among(ids_in(&self.proc).collect())
     }
 
     /// Returns whether a process is in a unit whose name is `wanted`; false if it has ended.

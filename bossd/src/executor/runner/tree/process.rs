@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::proc_stat::ProcStat;
+use crate::proc_stat::{ProcStat, ids_in};
 
 /// A process, distinguished by its start time from a later one with the same id.
 #[derive(Debug, Clone, Copy)]
@@ -79,7 +79,7 @@ impl ProcessTree {
 
     pub(super) fn read_all() -> Self {
         let mut all = BTreeMap::<i32, Vec<i32>>::new();
-        for process in numbers_in("/proc").into_iter().filter_map(Process::read) {
+        for process in ids_in("/proc").filter_map(Process::read) {
             all.entry(process.parent).or_default().push(process.pid);
         }
         Self::All(all)
@@ -98,8 +98,8 @@ impl ProcessTree {
         match self {
             // The kernel keeps a list for each thread that has forked.
             Self::Lists => {
-                let threads = numbers_in(&format!("/proc/{parent}/task"));
-                threads.into_iter().flat_map(|thread| started_by(parent, thread)).collect()
+                let threads = ids_in(format!("/proc/{parent}/task"));
+                threads.flat_map(|thread| started_by(parent, thread)).collect()
             }
             Self::All(all) => all.get(&parent).cloned().unwrap_or_default(),
         }
@@ -122,9 +122,4 @@ pub(super) fn started_by(parent: i32, thread: i32) -> Vec<i32> {
     let list = std::fs::read_to_string(format!("/proc/{parent}/task/{thread}/children"));
     let list = list.unwrap_or_default();
     list.split_ascii_whitespace().filter_map(|pid| pid.parse().ok()).collect()
-}
-
-fn numbers_in(directory: &str) -> Vec<i32> {
-    let Ok(entries) = std::fs::read_dir(directory) else { return Vec::new() };
-    entries.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok()).collect()
 }
