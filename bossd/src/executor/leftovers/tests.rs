@@ -1,14 +1,19 @@
 //! Tests the search with real processes, and the parsers with what the kernel shows.
 
+use std::fs;
 use std::io::{BufRead, BufReader, Write};
-use std::process::{Command, Stdio};
+use std::os::unix::process::CommandExt;
+use std::process::{Child, Command, Stdio};
+
+use nix::unistd::{getpid, setpgid};
 
 use super::*;
-use crate::executor::bench::run;
+use crate::executor::bench::{eventually, run};
+use crate::executor::runner::tree::Watched;
 use crate::executor::stamp;
 use crate::testing::alone;
 
-fn sleeper(run_directory: &Path) -> std::process::Child {
+fn sleeper(run_directory: &Path) -> Child {
     let mut command = Command::new("sleep");
     command.arg("60").env_clear().env(RUN_DIRECTORY, run_directory).stdout(Stdio::null());
     command.env("PATH", "/usr/bin:/bin").spawn().expect("sleep is everywhere")
@@ -76,39 +81,6 @@ async fn only_the_tasks_of_a_role_are_ended_with_it() {
 }
 
 #[test]
-fn the_group_of_a_service_has_what_is_below_it_and_nothing_else() {
-    let hybrid = "9:name=systemd:/system.slice/bossd.service\n4:memory:/\n0::/elsewhere\n";
-    let group = UnitGroup::of(hybrid).expect("a service");
-    assert!(group.has("1:name=systemd:/system.slice/bossd.service/hook\n0::/\n"));
-    assert!(!group.has("1:name=systemd:/system.slice/bossd.service2\n0::/\n"));
-    assert!(!group.has("1:name=systemd:/system.slice/other.service\n0::/\n"));
-    let delegated = "0::/system.slice/bossd.service/.control\n";
-    assert_eq!(UnitGroup::of(delegated).as_ref(), Some(&group));
-    for none in ["0::/\n", "0::/user.slice/session-1.scope\n", ""] {
-        assert_eq!(UnitGroup::of(none), None, "{none}");
-    }
-}
-
-#[test]
-fn an_order_that_systemd_has_not_taken_yet_is_left_alone() {
-    for order in [
-        "systemctl\0--no-ask-password\0--no-pager\0stop\0--no-block\0boss.target\0",
-        "/usr/bin/systemctl\0stop\0a.service\0",
-    ] {
-        assert!(orders_to_stop(order), "{order:?}");
-    }
-    for other in [
-        "systemctl\0show\0a.service\0",
-        "systemctl\0start\0stop.service\0",
-        "sh\0-c\0systemctl stop a.service\0",
-        "bossd\0--elector\0",
-        "",
-    ] {
-        assert!(!orders_to_stop(other), "{other:?}");
-    }
-}
-
-#[test]
 fn threads_of_the_kernel_and_what_is_older_than_the_first_hook_are_left_out() {
     let stat = |flags: u64, began: u64| {
         let stat = format!("7 (a ) b) S 1 7 7 0 -1 {flags} 0 0 0 0 0 0 0 0 20 0 1 0 {began} 0 0");
@@ -134,5 +106,52 @@ fn a_program_of_the_worker_without_its_environment_is_ended_only_if_the_boss_has
             end(directory.path(), LeftoverScope::All, true).await;
         });
         assert!(program.wait().expect("our child").code().is_none(), "killed");
+    });
+}
+
+/// Starts a script with this variable, in its own process group. It prints the id of another process.
+fn parent_of_other(variable: &str, run_directory: &Path, script: &str) -> (Child, Watched) {
+    let mut parent = Command::new("/bin/sh");
+    parent.args(["-c", script]).env(variable, run_directory).process_group(0);
+    let mut parent = parent.stdout(Stdio::piped()).spawn().expect("a shell");
+    let mut lines = BufReader::new(parent.stdout.take().expect("piped")).lines();
+    let pid = lines.next().expect("a line").expect("text").parse().expect("a number");
+    (parent, Watched::of(pid).expect("it sleeps"))
+}
+
+#[tokio::test]
+async fn a_task_of_a_role_ends_with_what_it_runs_in_another_environment() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let step = "env -i /bin/sh -c 'echo $$; exec sleep 60'";
+    for script in [format!("setsid --fork --wait {step}"), format!("({step} &); sleep 60")] {
+        let (mut task, step) = parent_of_other(OF_ROLE, directory.path(), &script);
+        end_tasks_of_role(directory.path(), true, true).await;
+        assert!(task.wait().expect("our child").code().is_none(), "killed");
+        eventually(|| !step.lives()).await;
+    }
+}
+
+#[test]
+fn a_clean_up_below_a_hook_does_not_end_itself_and_leaves_the_daemons_of_a_promote() {
+    alone(|| {
+        let directory = tempfile::tempdir().expect("a directory");
+        // As a job in the shell of an operator, if a promote has started the sshd.
+        setpgid(Pid::from_raw(0), Pid::from_raw(0)).expect("it leads no session");
+        stamp::put(Origin::Promote, directory.path());
+        let daemon = "/bin/sh -c 'echo $$; exec sleep 60' &";
+        let daemons = [daemon.to_owned(), format!("setsid {daemon}")].map(|script| {
+            let (mut promote, daemon) = parent_of_other("OTHER", directory.path(), &script);
+            promote.wait().expect("our child");
+            daemon
+        });
+        // It is in the process group of this process.
+        let mut hook = sleeper(directory.path());
+        run(async {
+            end(directory.path(), LeftoverScope::All, false).await;
+        });
+        assert!(hook.wait().expect("our child").code().is_none(), "killed");
+        assert_eq!(kin::kill(&[getpid().as_raw()]), [0; 0]);
+        assert!(daemons.iter().all(Watched::lives), "the demote hooks may stop them in order");
+        assert_eq!(kin::kill(&daemons.map(Watched::pid)).len(), daemons.len());
     });
 }

@@ -14,6 +14,7 @@
 
 pub mod background;
 mod children;
+pub mod kin;
 pub mod orphans;
 mod process;
 pub mod searches;

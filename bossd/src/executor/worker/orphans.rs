@@ -57,7 +57,7 @@ pub(super) async fn end_programs_below(worker: Pid) {
 
 /// Kills all orphans that this search finds. `find` returns the present orphans. Returns those that have
 /// survived SIGKILL. The search knows those that it could not read.
-pub(in crate::executor) async fn end_orphans(
+pub(super) async fn end_orphans(
     environs: &mut Environs,
     find: impl AsyncFn() -> Vec<i32>,
 ) -> Vec<i32> {
@@ -85,7 +85,7 @@ pub(in crate::executor) fn await_unread(pid: i32, search: &Environs, survivors: 
 }
 
 /// Kills these processes with everything below them. Returns what has survived SIGKILL.
-pub(in crate::executor) async fn kill_trees(roots: Vec<i32>, spared: Spared) -> Vec<i32> {
+async fn kill_trees(roots: Vec<i32>, spared: Spared) -> Vec<i32> {
     let runtime = Handle::current();
     // The walk through /proc can wait for the kernel.
     let kill = move || runtime.block_on(ProgramTree::of_orphans(&roots).kill(&spared));

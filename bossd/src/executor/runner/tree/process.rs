@@ -1,6 +1,9 @@
 //! Reads processes and their children from /proc.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::iter::successors;
+
+use nix::unistd::getppid;
 
 use crate::proc_stat::{ProcStat, ids_in};
 
@@ -31,6 +34,11 @@ impl Process {
             lives: !stat.has_ended() || stat.threads()? > 1,
             is_exiting: stat.is_exiting(),
         })
+    }
+
+    /// Returns the parent of this process, its parent, and so on.
+    pub(super) fn own_ancestors() -> impl Iterator<Item = Self> {
+        successors(Self::read(getppid().as_raw()), |process| Self::read(process.parent))
     }
 
     pub(super) fn still_lives(&self) -> bool {

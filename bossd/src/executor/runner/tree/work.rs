@@ -4,13 +4,12 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
-use std::iter::successors;
 use std::path::Path;
 use std::pin::pin;
 
 use election::Span;
 use nix::sys::signal::Signal;
-use nix::unistd::{getpgrp, getppid};
+use nix::unistd::getpgrp;
 use tracing::warn;
 
 use super::{
@@ -177,8 +176,7 @@ impl BossWork {
 async fn end_inherited(stamp: Stamp, transition: &str, cut: impl Future) -> Vec<i32> {
     // For example an sshd through which the operator has started this process. They end last and without
     // their descendants.
-    let parent = |process: &Process| Process::read(process.parent);
-    let mut above: BTreeSet<_> = successors(Process::read(getppid().as_raw()), parent).collect();
+    let mut above: BTreeSet<_> = Process::own_ancestors().collect();
     above.retain(|process| stamp.is_on(process.pid));
     let stamped = |_: &ProcessTree| {
         let all = stamp.processes().into_iter().filter_map(Process::read);
