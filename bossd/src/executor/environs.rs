@@ -145,21 +145,31 @@ impl Environs {
 
     /// Searches these processes, except those that were skipped before. A process that has ended or
     /// may not be read has no environment.
-    pub(super) async fn search(&mut self, mut pids: Vec<i32>) -> ProcessesFound {
+    pub(super) async fn search(&mut self, pids: Vec<i32>) -> ProcessesFound {
+        self.search_lists([pids]).await
+    }
+
+    /// The same for several lists. It takes each one after the search of the one before.
+    pub(super) async fn search_lists(
+        &mut self,
+        lists: impl IntoIterator<Item = Vec<i32>>,
+    ) -> ProcessesFound {
         let (mut having, mut in_exec, mut ending) = (Vec::new(), Vec::new(), Vec::new());
         let unread = self.unread();
-        pids.retain(|pid| !unread.contains(pid));
         let mut take = |answer| match answer {
             EnvironAnswer::Has(pid) => having.push(pid),
             EnvironAnswer::Loading(process) => in_exec.push(process),
             EnvironAnswer::Ends(pid) => ending.push(pid),
         };
-        while !pids.is_empty() && self.held.len() < MOST_HELD {
-            let Some(at) = self.ask(&pids, &mut take).await else { break };
-            self.held.push(pids[at]);
-            pids.drain(..=at);
+        for mut pids in lists {
+            pids.retain(|pid| !unread.contains(pid));
+            while !pids.is_empty() && self.held.len() < MOST_HELD {
+                let Some(at) = self.ask(&pids, &mut take).await else { break };
+                self.held.push(pids[at]);
+                pids.drain(..=at);
+            }
+            self.gave_up |= self.held.len() >= MOST_HELD && !pids.is_empty();
         }
-        self.gave_up |= self.held.len() >= MOST_HELD && !pids.is_empty();
         let mut must_repeat = self.loading.see(clock::now(), &having, &in_exec);
         if let Some(before) = &mut self.met {
             let met = ending.into_iter().chain(having.iter().copied()).collect::<BTreeSet<_>>();

@@ -17,6 +17,7 @@ use tracing::{error, warn};
 
 pub(super) use self::unit::end_unit;
 use super::environs::{Environs, ProcessesFound};
+use super::listings::Listings;
 use super::runner::cgroup::{self, ManagerGroups};
 use super::runner::survivors::Survivors;
 use super::runner::tree::kin;
@@ -29,7 +30,7 @@ use super::worker::orphans::{await_unread, kill_found};
 use crate::clock;
 use crate::hooks::plan::{EVENT, HookEvent, RUN_DIRECTORY};
 use crate::journal;
-use crate::proc_stat::{ProcStat, ids_in};
+use crate::proc_stat::ProcStat;
 
 /// Which processes to end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -108,8 +109,7 @@ pub(super) async fn end_tasks_of_role(
     has_tasks: bool,
 ) -> Leftovers {
     let mut environs = search(OF_ROLE, run_directory, has_tasks.then_some(TasksOf::Role));
-    let mut survived =
-        end_with_kin(async || environs.search(suspects().collect()).await, |_| ()).await;
+    let mut survived = end_with_kin(async || environs.search_lists(suspects()).await, |_| ()).await;
     if !had_role {
         return Leftovers { survived, unread: None };
     }
@@ -140,7 +140,7 @@ fn search(variable: &str, run_directory: &Path, tasks: Option<TasksOf>) -> Envir
 /// Ends a `role` hook of the last run that still runs. It could start the job of the role after the next
 /// call has stopped it. What earlier calls left is for that call to stop. The conditions of [`end`] apply.
 pub(super) async fn end_role_hooks(run_directory: &Path) -> Vec<i32> {
-    let mut found: Vec<_> = suspects().filter(may_be_hook).collect();
+    let mut found: Vec<_> = suspects().flatten().filter(may_be_hook).collect();
     let of_roles = Environs::of(EVENT, HookEvent::Role.as_str());
     for search in [of_roles, Environs::of_instance(RUN_DIRECTORY, run_directory)] {
         found = having(search.in_a_hurry(), found).await;
@@ -175,11 +175,12 @@ async fn end_found(
         let is_known = |pid: &i32| {
             groups.is_in(*pid, |unit| unit_name::is_of(run_directory, unit)) || is_promote(pid)
         };
-        let (known, others): (Vec<i32>, Vec<i32>) = suspects().partition(is_known);
-        let mut found = match scope {
-            LeftoverScope::All => environs.search(others).await,
-            LeftoverScope::Units => ProcessesFound::default(),
-        };
+        let mut known = Vec::new();
+        let others = suspects().map(|mut pids| {
+            known.extend(pids.extract_if(.., |pid| is_known(pid)));
+            if scope == LeftoverScope::All { pids } else { Vec::new() }
+        });
+        let mut found = environs.search_lists(others).await;
         found.having.extend(known);
         found
     };
@@ -228,13 +229,14 @@ fn tell_of_kill(left: &[i32]) {
     warn!("hooks of the last run are still running: killing processes {left:?}");
 }
 
-/// Returns processes that may belong to a hook. There may be thousands of processes, and a full
+/// Returns [`Listings`] of the processes that may belong to a hook. There may be thousands of processes, and a full
 /// check of one takes five times as long as this one.
-fn suspects() -> impl Iterator<Item = i32> {
+fn suspects() -> impl Iterator<Item = Vec<i32>> {
     let since = stand_in::since();
-    ids_in("/proc").filter(move |pid: &i32| {
+    let is_suspect = move |pid: &i32| {
         pid.cast_unsigned() != std::process::id() && may_be_of_hook(&ProcStat::of(*pid), since)
-    })
+    };
+    Listings::default().map(move |pids| pids.into_iter().filter(is_suspect).collect())
 }
 
 /// Decides by /proc/PID/stat: kernel threads run no program, and processes that started before

@@ -19,6 +19,7 @@ pub mod followers;
 mod health;
 mod last_result;
 mod leftovers;
+mod listings;
 mod lock;
 mod look_ups;
 pub(crate) mod network;

@@ -16,7 +16,7 @@ use nix::sys::resource::{RLIM_INFINITY, Resource, getrlimit, setrlimit};
 use nix::sys::signal::kill;
 use nix::unistd::Pid;
 
-use crate::proc_stat::ids_in;
+use super::listings::Listings;
 use crate::sys;
 
 /// What has started a process, directly or not.
@@ -61,7 +61,7 @@ impl Stamp {
 
     /// Returns the processes of this host that have this stamp.
     pub fn processes(self) -> Vec<i32> {
-        ids_in("/proc").filter(|pid| self.is_on(*pid)).collect()
+        Listings::default().flatten().filter(|pid| self.is_on(*pid)).collect()
     }
 
     fn any(self) -> Self {

@@ -155,3 +155,38 @@ fn a_clean_up_below_a_hook_does_not_end_itself_and_leaves_the_daemons_of_a_promo
         assert_eq!(kin::kill(&daemons.map(Watched::pid)).len(), daemons.len());
     });
 }
+
+#[tokio::test]
+async fn a_daemon_that_detaches_itself_between_the_listing_and_its_turn_is_found() {
+    let directory = tempfile::tempdir().expect("a directory");
+    // As a daemon that forks three times. Each copy is a child of this process, which can wait for its end.
+    let (mut daemon, mut detaches) = (sleeper(directory.path()), 0..3);
+    let lists = suspects().inspect(|_| {
+        if detaches.next().is_some() {
+            let mut parent = mem::replace(&mut daemon, sleeper(directory.path()));
+            parent.kill().expect("our child");
+            parent.wait().expect("our child");
+        }
+    });
+    let mut environs = search(RUN_DIRECTORY, directory.path(), None);
+    let found = environs.search_lists(lists).await;
+    let pid = daemon.id().cast_signed();
+    // It may still have been inside `exec`.
+    assert!(found.having == [pid] || found.must_repeat, "{found:?}");
+    assert_eq!(detaches.next(), None);
+    daemon.kill().expect("our child");
+    daemon.wait().expect("our child");
+}
+
+#[tokio::test]
+async fn a_daemon_that_detaches_itself_between_its_turn_and_the_kill_is_searched_again() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let (mut parent, mut copy) = (sleeper(directory.path()), sleeper(directory.path()));
+    parent.kill().expect("our child");
+    parent.wait().expect("our child");
+    let mut results = [parent.id(), copy.id()].map(u32::cast_signed).into_iter();
+    let search =
+        async || ProcessesFound { having: Vec::from_iter(results.next()), must_repeat: false };
+    end_with_kin(search, |_| ()).await;
+    assert!(copy.wait().expect("our child").code().is_none(), "killed");
+}
