@@ -276,11 +276,12 @@ fn line(command: &Command, share: &Share<'_>, host: &dyn Host, findings: &mut Fi
     if run.starts_with(TO_FILL_IN) {
         return format!("{{ echo {} >&2; false; }}", quoted(&run));
     }
-    match user.as_deref().map(|user| user.split_once(':').unwrap_or((user, ""))) {
-        None => run,
-        Some((user, "")) => format!("runuser -u {} -- {run}", quoted(user)),
-        Some((user, group)) => {
-            format!("runuser -u {} -g {} -- {run}", quoted(user), quoted(group))
-        }
-    }
+    let Some(account) = user else { return run };
+    let (user, group) = match account.split_once(':').unwrap_or((&account, "")) {
+        (user, "") => (user, format!("\"$(id -g {})\"", quoted(user))),
+        (user, group) => (user, quoted(group)),
+    };
+    // As in keepalived, the script has no other groups. `runuser` would also reset the limit by which bossd
+    // recognizes its daemons.
+    format!("setpriv --reuid {} --regid {group} --clear-groups -- {run}", quoted(user))
 }

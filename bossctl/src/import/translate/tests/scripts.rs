@@ -82,7 +82,7 @@ fn without_addresses_the_scripts_are_a_hook() {
     let wanted = "#!/bin/sh\n\
         # Runs the scripts that are the job. The next boss starts when demote has ended.\n\
         case \"$1\" in\n\
-        promote)\n    runuser -u cloud -- /attach.sh\n    ;;\n\
+        promote)\n    setpriv --reuid cloud --regid \"$(id -g cloud)\" --clear-groups -- /attach.sh\n    ;;\n\
         demote)\n    /detach.sh\n    ;;\n\
         reassert)\n    /attach.sh\n    ;;\n\
         stop)\n    /detach.sh --and-report\n    ;;\n\
@@ -92,6 +92,27 @@ fn without_addresses_the_scripts_are_a_hook() {
     assert!(
         found.tells(Kind::New, "`fence-window`") && found.tells(Kind::New, "bossctl hooks run")
     );
+}
+
+#[test]
+fn the_hook_runs_a_script_with_its_user_and_one_group_and_keeps_its_limits() {
+    if !nix::unistd::Uid::effective().is_root() {
+        return println!("SKIPPED the_hook_runs_a_script_with_its_user: not root");
+    }
+    let script =
+        "/bin/grep -hE ^(Uid|Gid|Groups|Max.file.locks) /proc/self/status /proc/self/limits";
+    for (group, gid) in [(None, "1"), (Some("bin"), "2")] {
+        let mut one = instance("floating", 51, 100, &[]);
+        one.scripts.master = Some(as_user(script, "daemon", group));
+        let found = import([server(vec![one])]);
+        let mut shell = std::process::Command::new("prlimit");
+        shell.args(["--locks=1234:", "/bin/sh", "-c", hook(&found).1, "hook", "promote"]);
+        let said = String::from_utf8(shell.output().expect("prlimit").stdout).expect("text");
+        let said = said.split_whitespace().collect::<Vec<_>>().join(" ");
+        let wanted =
+            format!("Uid: 1 1 1 1 Gid: {gid} {gid} {gid} {gid} Groups: Max file locks 1234 ");
+        assert!(said.starts_with(&wanted), "{said}");
+    }
 }
 
 #[test]
