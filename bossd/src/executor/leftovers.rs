@@ -165,15 +165,19 @@ async fn end_found(
     scope: LeftoverScope,
     environs: &mut Environs,
 ) -> Vec<i32> {
-    let (stamp, own) = (Stamp::of(Origin::Promote, run_directory), LazyCell::new(kin::own_kin));
-    // It may have replaced its environment. Daemons with this stamp end after the demote hooks.
-    let is_promote = |pid: &i32| {
-        scope == LeftoverScope::All && may_be_hook(pid) && stamp.is_on(*pid) && !own.contains(pid)
+    let stamps = [Origin::Promote, Origin::Demote].map(|origin| Stamp::of(origin, run_directory));
+    let own = LazyCell::new(kin::own_kin);
+    // It may have replaced its environment. Daemons of a promote end after the demote hooks.
+    let is_stamped_hook = |pid: &i32| {
+        scope == LeftoverScope::All
+            && may_be_hook(pid)
+            && stamps.iter().any(|stamp| stamp.is_on(*pid))
+            && !own.contains(pid)
     };
     let search = async || {
         let groups = ManagerGroups::here();
         let is_known = |pid: &i32| {
-            groups.is_in(*pid, |unit| unit_name::is_of(run_directory, unit)) || is_promote(pid)
+            groups.is_in(*pid, |unit| unit_name::is_of(run_directory, unit)) || is_stamped_hook(pid)
         };
         let mut known = Vec::new();
         let others = suspects().map(|mut pids| {

@@ -125,11 +125,20 @@ fn so_does_a_promote_that_has_replaced_its_own_environment() {
     crash_during_promote(&format!("{LOGIN} {STEP} & exec env -i {STEP}"), 2);
 }
 
-#[test]
-fn the_steps_of_a_running_demote_end_before_a_clean_up_demotes_again() {
+fn crash_during_demote(script: &str, steps: usize) {
     let mut bed = Bed::start(&with_long_window(jobs()));
     let index = bed.boss().index;
-    does(&bed, index, "demote", &format!("(env -i {STEP} &); {LOGIN} {STEP}"));
+    does(&bed, index, "demote", script);
     bed.client(index).resign(&Resign { force: None }).expect("two others could");
-    crash_during_steps(&bed, index, 2);
+    crash_during_steps(&bed, index, steps);
+}
+
+#[test]
+fn the_steps_of_a_running_demote_end_before_a_clean_up_demotes_again() {
+    crash_during_demote(&format!("(env -i {STEP} &); {LOGIN} {STEP}"), 2);
+}
+
+#[test]
+fn so_does_a_demote_that_has_replaced_its_own_environment() {
+    crash_during_demote(&format!("exec env -i {STEP}"), 1);
 }
