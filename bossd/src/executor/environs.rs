@@ -3,28 +3,25 @@
 //! does not answer, that may take forever, and it may be any process on this host.
 
 mod loading;
+mod question;
 
 use std::collections::BTreeSet;
-use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::thread;
 use std::time::{Duration, Instant};
 
 use election::Span;
-use nix::errno::Errno;
-use nix::sys::signal::kill;
 use nix::unistd::{Pid, gettid};
 use tokio::sync::mpsc;
 
-use super::runner::cgroup::is_where_we_are;
 use super::runner::tree::orphans::TasksOf;
 use super::stamp::Stamp;
-use super::{lock, worker};
 use crate::clock;
 use crate::proc_stat::ProcStat;
-use loading::{InExec, Loading};
+use loading::Loading;
+use question::{EnvironAnswer, EnvironQuestion};
 
 /// If the search sleeps at one process for this time, that process is skipped. Normally some thousand
 /// are read in it.
@@ -51,19 +48,6 @@ pub(super) struct Environs {
     delays_left: u64,
 }
 
-#[derive(Debug, Clone)]
-struct EnvironQuestion {
-    proc: PathBuf,
-    /// NAME=VALUE
-    wanted: Vec<u8>,
-    /// The value may be longer.
-    is_start: bool,
-    /// See [`Environs::or_disguised`].
-    of_worker: Option<(Stamp, Option<TasksOf>)>,
-    /// See [`Environs::of_instance`].
-    run_directory: Option<PathBuf>,
-}
-
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct ProcessesFound {
     /// The processes that have the variable.
@@ -71,14 +55,6 @@ pub(super) struct ProcessesFound {
     /// A process is just being started or replaces its program, so its environment is not known. That
     /// counts for a limited time. [`Environs::among_orphans`] has more reasons.
     pub must_repeat: bool,
-}
-
-#[derive(Debug)]
-enum EnvironAnswer {
-    Has(i32),
-    Loading(InExec),
-    /// It ends or has ended, so its environment is lost.
-    Ends(i32),
 }
 
 impl Environs {
@@ -271,62 +247,6 @@ impl Environs {
 fn is_runnable(thread: Pid) -> bool {
     let stat = ProcStat::read(format!("/proc/self/task/{thread}/stat"));
     stat.is_runnable() || stat.has_ended()
-}
-
-impl EnvironQuestion {
-    fn ask_about(&self, pid: i32) -> Option<EnvironAnswer> {
-        let about = |what: &str| fs::read(self.path(pid, what)).unwrap_or_default();
-        let environment = fs::read(self.path(pid, "environ"));
-        let is_read = environment.is_ok();
-        let environment = environment.unwrap_or_default();
-        let is_wanted = |variable: &[u8]| {
-            if self.is_start { variable.starts_with(&self.wanted) } else { variable == self.wanted }
-        };
-        if environment.split(|byte| *byte == 0).any(is_wanted) {
-            let is_foreign =
-                self.run_directory.as_ref().is_some_and(|it| lock::sees_another(pid, it));
-            return (!is_foreign).then_some(EnvironAnswer::Has(pid));
-        }
-        let is_new = environment.is_empty() && about("cmdline").is_empty();
-        let disguised = || self.is_disguised(pid, &environment).then_some(EnvironAnswer::Has(pid));
-        if !is_read && !is_new {
-            return disguised();
-        }
-        let stat = ProcStat::read(self.path(pid, "stat"));
-        let is_cut = !stat.has_ended() && !stat.confirms(&environment);
-        // Processes that have ended and kernel threads have no program either.
-        let loading = (is_new || is_cut) && fs::read_link(self.path(pid, "exe")).is_ok();
-        if loading {
-            let (is_ours, is_slow) = (is_where_we_are(pid), stat.is_runnable());
-            return Some(EnvironAnswer::Loading(InExec { pid, is_ours, is_slow }));
-        }
-        // Without a program it has begun to exit, perhaps only after its state was read.
-        let ends = is_new || is_cut || stat.has_ended() || stat.is_exiting();
-        if ends {
-            // A process may live on without its main thread.
-            let lives = stat.has_ended() && stat.threads().is_some_and(|threads| threads > 1);
-            return lives.then(disguised).flatten().or(Some(EnvironAnswer::Ends(pid)));
-        }
-        // It may have been reaped before its stamp was read.
-        let has_vanished =
-            || self.of_worker.is_some() && kill(Pid::from_raw(pid), None) == Err(Errno::ESRCH);
-        disguised().or_else(|| has_vanished().then_some(EnvironAnswer::Ends(pid)))
-    }
-
-    fn is_disguised(&self, pid: i32, environment: &[u8]) -> bool {
-        let Some((stamp, whose)) = self.of_worker else { return false };
-        let names_other = |variable| whose.is_some_and(|whose| whose.exclude(variable));
-        // A worker whose executor has ended kills its programs, and misses none of them.
-        let is_worker = || {
-            let words = fs::read(self.path(pid, "cmdline")).unwrap_or_default();
-            words.split(|byte| *byte == 0).skip(1).eq([worker::OPTION.as_bytes(), b""])
-        };
-        stamp.is_on(pid) && !environment.split(|byte| *byte == 0).any(names_other) && !is_worker()
-    }
-
-    fn path(&self, pid: i32, what: &str) -> PathBuf {
-        self.proc.join(pid.to_string()).join(what)
-    }
 }
 
 #[cfg(test)]

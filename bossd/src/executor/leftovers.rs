@@ -140,7 +140,7 @@ fn search(variable: &str, run_directory: &Path, tasks: Option<TasksOf>) -> Envir
 /// Ends a `role` hook of the last run that still runs. It could start the job of the role after the next
 /// call has stopped it. What earlier calls left is for that call to stop. The conditions of [`end`] apply.
 pub(super) async fn end_role_hooks(run_directory: &Path) -> Vec<i32> {
-    let mut found: Vec<_> = suspects().flatten().filter(may_be_hook).collect();
+    let mut found: Vec<_> = suspects().flatten().filter(|pid| may_be_hook(*pid)).collect();
     let of_roles = Environs::of(EVENT, HookEvent::Role.as_str());
     for search in [of_roles, Environs::of_instance(RUN_DIRECTORY, run_directory)] {
         found = having(search.in_a_hurry(), found).await;
@@ -170,7 +170,7 @@ async fn end_found(
     // It may have replaced its environment. Daemons of a promote end after the demote hooks.
     let is_stamped_hook = |pid: &i32| {
         scope == LeftoverScope::All
-            && may_be_hook(pid)
+            && may_be_hook(*pid)
             && stamps.iter().any(|stamp| stamp.is_on(*pid))
             && !own.contains(pid)
     };
@@ -209,23 +209,25 @@ async fn end_with_kin(
     kill_found(async || {
         let ProcessesFound { having: mut new, must_repeat } = search().await;
         new.retain(|pid| !seen.contains(pid));
-        let new: BTreeSet<_> = kin::kill(&new).into_iter().chain(new).collect();
-        let listed = Vec::from_iter(new.iter().copied());
+        let new = union(kin::kill(&new), new);
         if seen.is_empty() && !new.is_empty() {
-            tell(&listed);
+            tell(&new);
         }
-        killed.add(&listed);
-        seen.extend(listed);
+        killed.add(&new);
+        seen.extend(new.iter().copied());
         // One that has ended may have started another before that, so a further search follows.
-        let having = &new | &killed.still_there().await.into_iter().collect();
-        ProcessesFound { having: having.into_iter().collect(), must_repeat }
+        ProcessesFound { having: union(new, killed.still_there().await), must_repeat }
     })
     .await
 }
 
+fn union(some: Vec<i32>, others: Vec<i32>) -> Vec<i32> {
+    some.into_iter().chain(others).collect::<BTreeSet<_>>().into_iter().collect()
+}
+
 /// A hook has its own process group. A daemon has its own session too.
-fn may_be_hook(pid: &i32) -> bool {
-    let pid = Pid::from_raw(*pid);
+fn may_be_hook(pid: i32) -> bool {
+    let pid = Pid::from_raw(pid);
     getpgid(Some(pid)) == Ok(pid) && getsid(Some(pid)) != Ok(pid)
 }
 

@@ -1,5 +1,8 @@
 //! Tests the search in a directory that imitates /proc.
 
+use std::fs;
+use std::path::PathBuf;
+
 use nix::sys::stat::Mode;
 use nix::unistd::mkfifo;
 use tempfile::TempDir;

@@ -185,8 +185,10 @@ async fn a_daemon_that_detaches_itself_between_its_turn_and_the_kill_is_searched
     parent.kill().expect("our child");
     parent.wait().expect("our child");
     let mut results = [parent.id(), copy.id()].map(u32::cast_signed).into_iter();
-    let search =
-        async || ProcessesFound { having: Vec::from_iter(results.next()), must_repeat: false };
+    let search = async || ProcessesFound {
+        having: results.next().into_iter().collect(),
+        must_repeat: false,
+    };
     end_with_kin(search, |_| ()).await;
     assert!(copy.wait().expect("our child").code().is_none(), "killed");
 }
