@@ -10,6 +10,11 @@ pub(crate) fn ids_in(directory: impl AsRef<Path>) -> impl Iterator<Item = i32> {
     entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok())
 }
 
+/// Returns the id of this boot; an empty one without /proc.
+pub(crate) fn boot_id() -> String {
+    fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default().trim().to_owned()
+}
+
 /// What follows the name of a process. A process that is gone has no fields.
 #[derive(Debug)]
 pub(crate) struct ProcStat(String);

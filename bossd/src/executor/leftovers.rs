@@ -1,12 +1,11 @@
 //! Ends what the hooks of a dead executor are still doing. Its children have another parent, so
 //! they are found by the run directory in their environment, which is unique to an instance. Hooks
-//! that run as units are found by the units' names. Neither needs systemd. A hook that still runs
-//! must be ended with its steps before the demote, because it would act afterwards. (A hook that has
+//! that run as units are found by the units' names. Neither needs systemd. The [`RunningHook`] and tasks
+//! must be ended with their [`kin`] before the demote, because they would act afterwards. (A hook that has
 //! not started yet never does, because its gate is not opened any more.)
 
 mod unit;
 
-use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::mem;
 use std::path::Path;
@@ -19,6 +18,7 @@ pub(super) use self::unit::end_unit;
 use super::environs::{Environs, ProcessesFound};
 use super::listings::Listings;
 use super::runner::cgroup::{self, ManagerGroups};
+use super::runner::running_hook::RunningHook;
 use super::runner::survivors::Survivors;
 use super::runner::tree::kin;
 use super::runner::tree::orphans::TasksOf;
@@ -38,8 +38,8 @@ pub(super) enum LeftoverScope {
     /// All processes that hooks of this instance left running, including services. The service
     /// manager does the same with a unit's control group.
     All,
-    /// Only hooks that run as units.
-    Units,
+    /// Only hooks that still run.
+    Running,
 }
 
 /// What a search could not end.
@@ -75,7 +75,7 @@ impl Leftovers {
 /// no hook yet. `has_tasks` tells whether the boss has any.
 pub(super) async fn end(run_directory: &Path, scope: LeftoverScope, has_tasks: bool) -> Leftovers {
     let mut environs = search(RUN_DIRECTORY, run_directory, has_tasks.then_some(TasksOf::Boss));
-    let mut survived = end_found(run_directory, scope, &mut environs).await;
+    let mut survived = end_found(run_directory, scope, has_tasks, &mut environs).await;
     let unread = environs.unread();
     let (ours, others): (Vec<i32>, Vec<i32>) =
         unread.iter().partition(|pid| cgroup::is_where_we_are(**pid));
@@ -109,7 +109,12 @@ pub(super) async fn end_tasks_of_role(
     has_tasks: bool,
 ) -> Leftovers {
     let mut environs = search(OF_ROLE, run_directory, has_tasks.then_some(TasksOf::Role));
-    let mut survived = end_with_kin(async || environs.search_lists(suspects()).await, |_| ()).await;
+    let with_kin = async || {
+        let mut found = environs.search_lists(suspects()).await;
+        found.having.extend(kin::kill(&found.having));
+        found
+    };
+    let mut survived = end_all(with_kin, |_| ()).await;
     if !had_role {
         return Leftovers { survived, unread: None };
     }
@@ -140,13 +145,19 @@ fn search(variable: &str, run_directory: &Path, tasks: Option<TasksOf>) -> Envir
 /// Ends a `role` hook of the last run that still runs. It could start the job of the role after the next
 /// call has stopped it. What earlier calls left is for that call to stop. The conditions of [`end`] apply.
 pub(super) async fn end_role_hooks(run_directory: &Path) -> Vec<i32> {
-    let mut found: Vec<_> = suspects().flatten().filter(|pid| may_be_hook(*pid)).collect();
+    // A hook has its own process group. A daemon has its own session too.
+    let may_be_hook = |pid: &i32| {
+        let pid = Pid::from_raw(*pid);
+        getpgid(Some(pid)) == Ok(pid) && getsid(Some(pid)) != Ok(pid)
+    };
+    let mut found: Vec<_> = suspects().flatten().filter(may_be_hook).collect();
     let of_roles = Environs::of(EVENT, HookEvent::Role.as_str());
     for search in [of_roles, Environs::of_instance(RUN_DIRECTORY, run_directory)] {
         found = having(search.in_a_hurry(), found).await;
     }
-    let search = async || ProcessesFound { having: mem::take(&mut found), must_repeat: false };
-    end_with_kin(search, tell_of_kill).await
+    let search =
+        async || ProcessesFound { having: kin::kill(&mem::take(&mut found)), must_repeat: false };
+    end_all(search, tell_of_kill).await
 }
 
 /// Returns those of these processes that the search finds, also if they are just replacing their program.
@@ -163,32 +174,34 @@ async fn having(mut search: Environs, pids: Vec<i32>) -> Vec<i32> {
 async fn end_found(
     run_directory: &Path,
     scope: LeftoverScope,
+    has_tasks: bool,
     environs: &mut Environs,
 ) -> Vec<i32> {
-    let stamps = [Origin::Promote, Origin::Demote].map(|origin| Stamp::of(origin, run_directory));
-    let own = LazyCell::new(kin::own_kin);
-    // It may have replaced its environment. Daemons of a promote end after the demote hooks.
-    let is_stamped_hook = |pid: &i32| {
-        scope == LeftoverScope::All
-            && may_be_hook(*pid)
-            && stamps.iter().any(|stamp| stamp.is_on(*pid))
-            && !own.contains(pid)
-    };
+    // After an orderly stop, the record of a hook that has left a replica may not have been removed.
+    let find = if scope == LeftoverScope::All { RunningHook::group } else { RunningHook::process };
+    let mut running = RunningHook::recorded(run_directory).and_then(find);
     let search = async || {
+        // First, because the searches take time, and the kill of a parent hides its children.
+        let mut killed = kin::kill(running.take().as_slice());
         let groups = ManagerGroups::here();
-        let is_known = |pid: &i32| {
-            groups.is_in(*pid, |unit| unit_name::is_of(run_directory, unit)) || is_stamped_hook(pid)
-        };
-        let mut known = Vec::new();
+        let is_of_unit = |pid: i32| groups.is_in(pid, |unit| unit_name::is_of(run_directory, unit));
         let others = suspects().map(|mut pids| {
-            known.extend(pids.extract_if(.., |pid| is_known(pid)));
+            let of_units: Vec<_> = pids.extract_if(.., |pid| is_of_unit(*pid)).collect();
+            killed.extend(kin::kill(&of_units).into_iter().chain(of_units));
             if scope == LeftoverScope::All { pids } else { Vec::new() }
         });
         let mut found = environs.search_lists(others).await;
-        found.having.extend(known);
+        // The others are daemons of hooks. The demote hooks may want to stop what is below them.
+        if has_tasks {
+            let of_tasks = TasksOf::Boss.search();
+            let of_tasks = of_tasks
+                .or_disguised(Stamp::of(Origin::Worker, run_directory), Some(TasksOf::Boss));
+            killed.extend(kin::kill(&having(of_tasks.in_a_hurry(), found.having.clone()).await));
+        }
+        found.having.extend(killed);
         found
     };
-    let left = end_with_kin(search, tell_of_kill).await;
+    let left = end_all(search, tell_of_kill).await;
     if !left.is_empty() {
         error!(
             message_id = journal::HOOK_SURVIVES,
@@ -198,37 +211,25 @@ async fn end_found(
     left
 }
 
-/// Kills what each `search` finds, with its [`kin`]. `tell` gets the first of them. Returns the processes
-/// that have survived SIGKILL.
-async fn end_with_kin(
-    mut search: impl AsyncFnMut() -> ProcessesFound,
-    tell: fn(&[i32]),
-) -> Vec<i32> {
+/// Kills what each `search` finds. `tell` gets the first of them. Returns the processes that have survived
+/// SIGKILL.
+async fn end_all(mut search: impl AsyncFnMut() -> ProcessesFound, tell: fn(&[i32])) -> Vec<i32> {
     // A process that was found once still counts if it cannot be read any more.
     let (mut seen, killed) = (BTreeSet::new(), Survivors::default());
     kill_found(async || {
-        let ProcessesFound { having: mut new, must_repeat } = search().await;
-        new.retain(|pid| !seen.contains(pid));
-        let new = union(kin::kill(&new), new);
-        if seen.is_empty() && !new.is_empty() {
-            tell(&new);
+        let is_first = seen.is_empty();
+        let mut found = search().await;
+        found.having.retain(|pid| seen.insert(*pid));
+        if is_first && !found.having.is_empty() {
+            tell(&found.having);
         }
-        killed.add(&new);
-        seen.extend(new.iter().copied());
-        // One that has ended may have started another before that, so a further search follows.
-        ProcessesFound { having: union(new, killed.still_there().await), must_repeat }
+        killed.add(&found.having);
+        // A new one that has ended may have started another before that, so a further search follows.
+        let left: BTreeSet<_> =
+            killed.still_there().await.into_iter().chain(found.having).collect();
+        ProcessesFound { having: left.into_iter().collect(), ..found }
     })
     .await
-}
-
-fn union(some: Vec<i32>, others: Vec<i32>) -> Vec<i32> {
-    some.into_iter().chain(others).collect::<BTreeSet<_>>().into_iter().collect()
-}
-
-/// A hook has its own process group. A daemon has its own session too.
-fn may_be_hook(pid: i32) -> bool {
-    let pid = Pid::from_raw(pid);
-    getpgid(Some(pid)) == Ok(pid) && getsid(Some(pid)) != Ok(pid)
 }
 
 fn tell_of_kill(left: &[i32]) {

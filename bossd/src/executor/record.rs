@@ -47,6 +47,11 @@ impl Record {
         Self { path: run_directory.join("role"), is_name: has_epoch }
     }
 
+    /// The hook that runs, for any event.
+    pub(super) fn of_running_hook(run_directory: &Path) -> Self {
+        Self { path: run_directory.join("hook"), is_name: |_| true }
+    }
+
     /// Returns all entries; `None` if there is no record or it has an invalid line.
     pub(super) fn known(&self) -> Option<Vec<String>> {
         let text = fs::read_to_string(&self.path).ok()?;

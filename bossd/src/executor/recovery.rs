@@ -56,7 +56,7 @@ pub(super) async fn daemon(environment: Environment) -> Result<Daemon, ExecutorE
     let survivors = environment.runner.survivors().clone();
     let left_of_role = if machine.is_idle() {
         // Hooks that only inform, such as `follow`, must not run on beside the next ones.
-        end_leftovers(&config, LeftoverScope::Units, &survivors).await
+        end_leftovers(&config, LeftoverScope::Running, &survivors).await
     } else {
         let was = match found {
             Marker::Acting { epoch, .. } => format!("it was boss, epoch {epoch}"),
@@ -117,7 +117,7 @@ async fn end_leftovers(config: &Config, scope: LeftoverScope, survivors: &Surviv
         }
     };
     let of_role_hooks = async {
-        let is_needed = had_role && scope == LeftoverScope::Units;
+        let is_needed = had_role && scope == LeftoverScope::Running;
         if is_needed { leftovers::end_role_hooks(&records).await } else { Vec::new() }
     };
     let (of_hooks, of_role, of_role_hooks) =

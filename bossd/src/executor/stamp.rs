@@ -19,16 +19,13 @@ use nix::unistd::Pid;
 use super::listings::Listings;
 use crate::sys;
 
-/// What has started a process, directly or not. The value is part of the stamp, and fits a kernel with 32 bits.
-/// A clean-up searches for the stamps of an earlier version, so it must not change.
+/// What has started a process, directly or not.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Origin {
     /// A hook that was called with `promote` or `reassert`.
-    Promote = 0x6000_0000,
+    Promote = 0,
     /// The worker, which has this stamp itself.
-    Worker = 0x6000_0001,
-    /// A hook that was called with `demote`. It may leave a replica, which is no work of the boss.
-    Demote = 0x5000_0000,
+    Worker = 1,
 }
 
 /// The stamp of one instance of bossd, or of any.
@@ -80,16 +77,16 @@ impl Stamp {
     }
 
     fn in_value(value: u32) -> Option<Self> {
-        let mut origins = [Origin::Promote, Origin::Worker, Origin::Demote].into_iter();
-        let origin = origins.find(|origin| *origin as u32 == value & !INSTANCE)?;
-        Some(Self { origin, instance: Some(value & INSTANCE) })
+        let origin = if value & ORIGIN == 0 { Origin::Promote } else { Origin::Worker };
+        let stamp = Self { origin, instance: Some(value & INSTANCE) };
+        (value & !(INSTANCE | ORIGIN) == BASE).then_some(stamp)
     }
 }
 
 /// Stamps this process and all that it starts from now on.
 pub fn put(origin: Origin, run_directory: &Path) {
     if soft_limit().is_some() {
-        set_soft_limit((origin as u32 | instance(run_directory)).into());
+        set_soft_limit((BASE | instance(run_directory) | origin as u32).into());
     }
 }
 
@@ -118,8 +115,11 @@ fn instance(run_directory: &Path) -> u32 {
     crc32fast::hash(name.as_bytes()) & INSTANCE
 }
 
-/// The bits of a stamp that are not those of its [`Origin`].
+// The bits of a stamp. Its value fits a kernel with 32 bits. A clean-up searches for the stamps of an
+// earlier version, so they must not change.
+const BASE: u32 = 0x6000_0000;
 const INSTANCE: u32 = 0x0fff_fffe;
+const ORIGIN: u32 = 1;
 
 #[cfg(test)]
 mod tests {
@@ -176,11 +176,10 @@ mod tests {
     #[test]
     fn a_hard_limit_of_the_operator_stays() {
         alone(|| {
-            let limit = Origin::Promote as rlim_t;
-            setrlimit(Resource::RLIMIT_LOCKS, limit, limit).expect("it may be lowered");
+            setrlimit(Resource::RLIMIT_LOCKS, BASE.into(), BASE.into()).expect("it may be lowered");
             put(Origin::Worker, Path::new("/run/boss"));
             remove();
-            assert_eq!(getrlimit(Resource::RLIMIT_LOCKS), Ok((limit, limit)));
+            assert_eq!(getrlimit(Resource::RLIMIT_LOCKS), Ok((BASE.into(), BASE.into())));
             assert!(!Stamp::of_any(Origin::Promote).is_on(std::process::id().cast_signed()));
         });
     }
@@ -192,6 +191,5 @@ mod tests {
             assert_eq!(found(soft), None, "{soft}");
         }
         assert_eq!(found("1610612739"), Some(Stamp { origin: Origin::Worker, instance: Some(2) }));
-        assert_eq!(found("1342177282"), Some(Stamp { origin: Origin::Demote, instance: Some(2) }));
     }
 }

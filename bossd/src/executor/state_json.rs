@@ -17,6 +17,7 @@ use tracing::warn;
 use crate::clock;
 use crate::config::Config;
 use crate::hooks::plan::HookState;
+use crate::proc_stat::boot_id;
 use writer::{Settling, Writer};
 
 /// How long a text without a boss is valid. The loop turns about once a second.
@@ -94,11 +95,10 @@ impl StateJson {
             remove(&path)?;
             None
         };
-        let boot_id = fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
         Ok(Self {
             cluster: config.cluster.name.clone(),
             node: config.node.name.to_string(),
-            boot_id: boot_id.trim().to_owned(),
+            boot_id: boot_id(),
             shadow: config.node.shadow,
             writer,
             content: None,

@@ -11,6 +11,8 @@ use std::sync::Arc;
 use election::{Epoch, Marker, Permit, Span};
 use serde::{Deserialize, Serialize};
 
+use crate::proc_stat::boot_id;
+
 /// The marker file of one instance.
 #[derive(Debug, Clone)]
 pub struct MarkerFile {
@@ -37,8 +39,7 @@ impl MarkerFile {
     /// The file `acting` in the run directory.
     pub fn new(run_directory: &Path) -> Self {
         // Without /proc the boot id is empty, and the marker still works.
-        let boot_id = fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
-        Self { path: run_directory.join("acting"), boot_id: boot_id.trim().to_owned() }
+        Self { path: run_directory.join("acting"), boot_id: boot_id() }
     }
 
     pub fn path(&self) -> &Path {

@@ -5,11 +5,10 @@ use std::io::{BufRead, BufReader, Write};
 use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, Stdio};
 
-use nix::unistd::{getpid, setpgid};
-
 use super::*;
 use crate::executor::bench::{eventually, run};
 use crate::executor::runner::tree::Watched;
+use crate::executor::runner::tree::orphans::WHEN;
 use crate::executor::stamp;
 use crate::testing::alone;
 
@@ -24,7 +23,7 @@ async fn a_hook_of_a_dead_executor_is_ended_and_that_of_another_instance_is_not(
     let directory = tempfile::tempdir().expect("a directory");
     let (ours, theirs) = (directory.path().join("run"), directory.path().join("run2"));
     let (mut hook, mut other) = (sleeper(&ours), sleeper(&theirs));
-    end(&ours, LeftoverScope::Units, false).await;
+    end(&ours, LeftoverScope::Running, false).await;
     assert!(hook.try_wait().expect("our child").is_none(), "it is no unit");
     end(&ours, LeftoverScope::All, false).await;
     assert!(hook.wait().expect("our child").code().is_none(), "killed, not ended by itself");
@@ -120,40 +119,20 @@ fn parent_of_other(variable: &str, run_directory: &Path, script: &str) -> (Child
 }
 
 #[tokio::test]
-async fn a_task_of_a_role_ends_with_what_it_runs_in_another_environment() {
+async fn a_task_ends_with_what_it_runs_in_another_environment() {
     let directory = tempfile::tempdir().expect("a directory");
     let step = "env -i /bin/sh -c 'echo $$; exec sleep 60'";
     for script in [format!("setsid --fork --wait {step}"), format!("({step} &); sleep 60")] {
-        let (mut task, step) = parent_of_other(OF_ROLE, directory.path(), &script);
+        let of_role = parent_of_other(OF_ROLE, directory.path(), &script);
         end_tasks_of_role(directory.path(), true, true).await;
-        assert!(task.wait().expect("our child").code().is_none(), "killed");
-        eventually(|| !step.lives()).await;
+        let script = format!("exec env {WHEN}=boss /bin/sh -c \"{}\"", script.replace('$', "\\$"));
+        let of_boss = parent_of_other(RUN_DIRECTORY, directory.path(), &script);
+        end(directory.path(), LeftoverScope::All, true).await;
+        for (mut task, step) in [of_role, of_boss] {
+            assert!(task.wait().expect("our child").code().is_none(), "killed");
+            eventually(|| !step.lives()).await;
+        }
     }
-}
-
-#[test]
-fn a_clean_up_below_a_hook_does_not_end_itself_and_leaves_the_daemons_of_a_promote() {
-    alone(|| {
-        let directory = tempfile::tempdir().expect("a directory");
-        // As a job in the shell of an operator, if a promote has started the sshd.
-        setpgid(Pid::from_raw(0), Pid::from_raw(0)).expect("it leads no session");
-        stamp::put(Origin::Promote, directory.path());
-        let daemon = "/bin/sh -c 'echo $$; exec sleep 60' &";
-        let daemons = [daemon.to_owned(), format!("setsid {daemon}")].map(|script| {
-            let (mut promote, daemon) = parent_of_other("OTHER", directory.path(), &script);
-            promote.wait().expect("our child");
-            daemon
-        });
-        // It is in the process group of this process.
-        let mut hook = sleeper(directory.path());
-        run(async {
-            end(directory.path(), LeftoverScope::All, false).await;
-        });
-        assert!(hook.wait().expect("our child").code().is_none(), "killed");
-        assert_eq!(kin::kill(&[getpid().as_raw()]), [0; 0]);
-        assert!(daemons.iter().all(Watched::lives), "the demote hooks may stop them in order");
-        assert_eq!(kin::kill(&daemons.map(Watched::pid)).len(), daemons.len());
-    });
 }
 
 #[tokio::test]
@@ -189,6 +168,6 @@ async fn a_daemon_that_detaches_itself_between_its_turn_and_the_kill_is_searched
         having: results.next().into_iter().collect(),
         must_repeat: false,
     };
-    end_with_kin(search, |_| ()).await;
+    end_all(search, |_| ()).await;
     assert!(copy.wait().expect("our child").code().is_none(), "killed");
 }

@@ -4,6 +4,7 @@
 //! process tree is killed.
 #![deny(clippy::disallowed_methods)]
 
+use std::cell::OnceCell;
 use std::io;
 use std::os::unix::process::ExitStatusExt;
 use std::pin::Pin;
@@ -17,6 +18,7 @@ use super::hook_program::HookProgram;
 use super::output::{LastLines, Output, Pipes};
 use super::own_gate::{OwnGate, OwnGates};
 use super::processes::HookProcesses;
+use super::running_hook::HookRecorder;
 use super::tree::{Bystanders, Spared};
 use crate::executor::transition::outcome::{Cut, HookOutcome};
 use crate::hooks::plan::{Call, HookEvent};
@@ -28,6 +30,7 @@ pub struct Direct {
     processes: HookProcesses,
     /// Whether to end what successful hooks leave in the background.
     ends_background: bool,
+    recorder: OnceCell<HookRecorder>,
 }
 
 impl Direct {
@@ -51,7 +54,8 @@ impl Direct {
     }
 
     fn of(gates: OwnGates, spared: Spared) -> io::Result<Self> {
-        Ok(Self { gates, processes: HookProcesses::start(spared)?, ends_background: false })
+        let processes = HookProcesses::start(spared)?;
+        Ok(Self { gates, processes, ends_background: false, recorder: OnceCell::new() })
     }
 
     /// Gives each hook its own control group.
@@ -64,6 +68,11 @@ impl Direct {
     #[must_use]
     pub fn ending_background(self) -> Self {
         Self { ends_background: true, ..self }
+    }
+
+    /// As `Runner::record_hooks`.
+    pub(super) fn record_with(&self, recorder: HookRecorder) {
+        self.recorder.get_or_init(|| recorder);
     }
 
     pub(super) fn processes(&self) -> &HookProcesses {
@@ -97,6 +106,7 @@ impl Direct {
         if self.ends_background {
             left.extend(self.processes.hook_ended(call, outcome.is_done()).await);
         }
+        self.recorder.get().inspect(|recorder| recorder.ended());
         (outcome, left)
     }
 
@@ -121,6 +131,9 @@ impl Direct {
                 Err(error) => return not_started(error),
             },
         };
+        if let Some((recorder, hook)) = self.recorder.get().zip(gate.as_hook) {
+            recorder.begins(hook);
+        }
         let bystanders = tokio::select! {
             biased;
             cut = cut.as_mut() => return (HookOutcome::Killed(cut), Vec::new()),

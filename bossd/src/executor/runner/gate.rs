@@ -172,21 +172,16 @@ pub(super) fn execute(
 }
 
 impl HookCommand {
-    /// Stamps this process if the hook sets up or ends the work of the boss.
+    /// Stamps this process if the hook sets up the work of the boss.
     fn stamp(&self) {
         let value = |wanted: &str| {
             self.environment.iter().find(|(name, _)| name == wanted).map(|(_, value)| value)
         };
-        let is_event = |event: HookEvent| value(EVENT).is_some_and(|it| it == event.as_str());
-        let origins = [
-            (HookEvent::Promote, Origin::Promote),
-            (HookEvent::Reassert, Origin::Promote),
-            (HookEvent::Demote, Origin::Demote),
-        ];
-        if let Some((_, origin)) = origins.into_iter().find(|(event, _)| is_event(*event))
+        let is_event = |event: &HookEvent| value(EVENT).is_some_and(|it| it == event.as_str());
+        if [HookEvent::Promote, HookEvent::Reassert].iter().any(is_event)
             && let Some(run_directory) = value(RUN_DIRECTORY)
         {
-            stamp::put(origin, Path::new(run_directory));
+            stamp::put(Origin::Promote, Path::new(run_directory));
         }
     }
 

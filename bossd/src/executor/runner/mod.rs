@@ -18,6 +18,7 @@ mod output;
 mod own_gate;
 mod processes;
 pub mod run_as;
+pub(super) mod running_hook;
 pub mod survivors;
 pub mod systemd;
 pub mod tree;
@@ -26,7 +27,7 @@ pub mod unit_name;
 
 use std::borrow::Cow;
 use std::cell::OnceCell;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::pin::Pin;
 
 use election::Span;
@@ -35,9 +36,11 @@ use self::hook_program::{Compared, Found, HookProgram};
 use self::output::LastLines;
 pub(super) use self::output::printable;
 use self::processes::HookProcesses;
+use self::running_hook::HookRecorder;
 use self::survivors::Survivors;
 use self::tree::orphans::TasksOf;
 use self::unchecked::UncheckedSuccesses;
+use super::record::records::Records;
 use super::transition::outcome::{Cut, HookOutcome, Step};
 use crate::clock::now;
 use crate::hooks::kept::Kept;
@@ -45,6 +48,7 @@ use crate::hooks::plan::{Call, HookEvent};
 
 /// How hooks are started.
 #[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "a process has one runner")]
 pub enum Runner {
     /// As children of the executor.
     Direct(direct::Direct),
@@ -53,6 +57,11 @@ pub enum Runner {
 }
 
 impl Runner {
+    /// From now on, records each [`running_hook`] that is a child of this process.
+    pub(super) fn record_hooks(&self, records: Records, run_directory: PathBuf) {
+        self.direct().record_with(HookRecorder { records, run_directory });
+    }
+
     /// Announces the call that probably follows the next one, so that it can start faster, or that
     /// none follows.
     pub fn expect(&self, next: Option<&Call>) {
@@ -123,9 +132,13 @@ impl Runner {
     }
 
     fn processes(&self) -> &HookProcesses {
+        self.direct().processes()
+    }
+
+    fn direct(&self) -> &direct::Direct {
         match self {
-            Self::Direct(direct) => direct.processes(),
-            Self::Systemd(systemd) => systemd.processes(),
+            Self::Direct(direct) => direct,
+            Self::Systemd(systemd) => systemd.direct(),
         }
     }
 

@@ -15,6 +15,7 @@ use tokio::task::{JoinHandle, spawn_blocking};
 use super::gate;
 use super::groups::{Group, HookGroups};
 use super::hook_program::HookProgram;
+use super::running_hook::RunningHook;
 use super::tree::{Spared, SparedGuard};
 use crate::hooks::plan::{Call, PATH, RUN_DIRECTORY};
 use crate::own_program::own_name;
@@ -37,6 +38,7 @@ pub(super) struct OwnGates {
 pub(super) struct OwnGate {
     pub(super) child: Child,
     pub(super) pid: u32,
+    pub(super) as_hook: Option<RunningHook>,
     /// The control group, once the process is in it.
     placing: Placing,
     _spared: SparedGuard,
@@ -116,7 +118,8 @@ impl OwnGates {
             } else {
                 Placing::Running(spawn_blocking(move || groups.place(&hook, pid)))
             };
-            Ok(OwnGate { child, pid, placing, _spared: spared })
+            let as_hook = RunningHook::of(pid.cast_signed());
+            Ok(OwnGate { child, pid, as_hook, placing, _spared: spared })
         })
     }
 }

@@ -95,7 +95,12 @@ impl Systemd {
         self.bus.connection(patience).await.map(drop).map_err(|error| error.to_string())
     }
 
-    pub(super) fn processes(&self) -> &HookProcesses {
+    /// Returns the runner for hooks that get no unit.
+    pub(super) fn direct(&self) -> &Direct {
+        &self.direct
+    }
+
+    fn processes(&self) -> &HookProcesses {
         self.direct.processes()
     }
 

@@ -1,16 +1,14 @@
-//! Processes whose environment does not tell where they come from, because they have another one or have
+//! Daemons whose environment does not tell where they come from, because they have another one or have
 //! overwritten it with a title. They do not run beside the next boss, even after a crash of bossd.
 
 use std::fs::{self, OpenOptions};
 use std::io::Write;
 
-use control::interface::Resign;
 use harness::{Bed, until};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
-use crate::hooks_under_fire::{does, jobs, wrote};
-use crate::steps::with_long_window;
+use crate::hooks_under_fire::wrote;
 use crate::tasks::worker;
 use crate::{three, with_script};
 
@@ -26,11 +24,6 @@ const STARTS: &str = "#!/bin/sh\nd=${0%/*}/..\ncase $1 in\n\
     >/dev/null 2>&1 &\n;;\n\
     demote) grep -qs ') [^Z]' /proc/$(tail -n 1 $d/promote)/stat && echo runs >$d/seen; exit 0;;\nesac\n";
 
-/// A step of a hook that records its process, and ends with the bed.
-const STEP: &str = "/bin/sh -c \"echo \\$\\$ >>$d/steps; while [ -e $d/steps ]; do sleep 0.05; done\" >/dev/null 2>&1";
-/// As `su -`, this resets the environment, the limits and the session, and waits for the command.
-const LOGIN: &str = "setsid --fork --wait prlimit --locks=unlimited env -i";
-
 /// Kills the executor and the worker of a node, so that neither reacts to the other's end.
 pub(crate) fn kill_executor_and_worker(bed: &Bed, index: usize) {
     let (executor, worker) = (bed.node(index).executor().expect("it runs"), worker(bed, index));
@@ -40,7 +33,7 @@ pub(crate) fn kill_executor_and_worker(bed: &Bed, index: usize) {
     }
 }
 
-fn lives(pid: Pid) -> bool {
+pub(crate) fn lives(pid: Pid) -> bool {
     fs::read_to_string(format!("/proc/{pid}/stat")).is_ok_and(|stat| !stat.contains(") Z "))
 }
 
@@ -90,55 +83,4 @@ fn the_daemon_of_a_task_ends_with_the_worker_and_with_both_processes() {
     kill_executor_and_worker(&bed, boss.index);
     bed.boss_after(&boss);
     runs(count + 1);
-}
-
-/// Kills the executor of a node when its hook has this many steps. None may run when the clean-up demotes.
-fn crash_during_steps(bed: &Bed, index: usize, count: usize) {
-    until("the steps", || (wrote(bed, index, "steps").len() == count).then_some(()));
-    let counts = "sed 's,.*,/proc/&/stat,' $d/steps | xargs grep -hs ') [^Z]' | wc -l >>$d/running";
-    does(bed, index, "demote", counts);
-    kill(bed.node(index).executor().expect("it runs"), Signal::SIGKILL).expect("ours");
-    let running = until("the demote", || wrote(bed, index, "running").into_iter().next());
-    assert_eq!(running, "0", "steps that run on beside the demote");
-}
-
-fn crash_during_promote(script: &str, steps: usize) {
-    let mut bed = Bed::start(&with_long_window(jobs()));
-    let boss = bed.boss().index;
-    let others = [1, 2].map(|later| (boss + later) % 3);
-    for index in others {
-        does(&bed, index, "promote", script);
-    }
-    bed.client(boss).resign(&Resign { force: None }).expect("two others could");
-    let has_begun = |index: &usize| !wrote(&bed, *index, "steps").is_empty();
-    let index = until("a promote", || others.into_iter().find(has_begun));
-    crash_during_steps(&bed, index, steps);
-}
-
-#[test]
-fn the_steps_of_a_running_promote_end_before_the_demote_hooks_of_a_clean_up() {
-    crash_during_promote(&format!("(env -i {STEP} &); {LOGIN} {STEP} & env -i {STEP}"), 3);
-}
-
-#[test]
-fn so_does_a_promote_that_has_replaced_its_own_environment() {
-    crash_during_promote(&format!("{LOGIN} {STEP} & exec env -i {STEP}"), 2);
-}
-
-fn crash_during_demote(script: &str, steps: usize) {
-    let mut bed = Bed::start(&with_long_window(jobs()));
-    let index = bed.boss().index;
-    does(&bed, index, "demote", script);
-    bed.client(index).resign(&Resign { force: None }).expect("two others could");
-    crash_during_steps(&bed, index, steps);
-}
-
-#[test]
-fn the_steps_of_a_running_demote_end_before_a_clean_up_demotes_again() {
-    crash_during_demote(&format!("(env -i {STEP} &); {LOGIN} {STEP}"), 2);
-}
-
-#[test]
-fn so_does_a_demote_that_has_replaced_its_own_environment() {
-    crash_during_demote(&format!("exec env -i {STEP}"), 1);
 }

@@ -1,4 +1,4 @@
-//! Kills the programs of a dead bossd with their steps. A step may have no mark, as below `su -`. Then only
+//! Kills a running hook or task of a dead bossd with its steps. A step may have no mark, as below `su -`. Then only
 //! its parent or its process group tells where it belongs. This process adopts none of them, so it stops
 //! them all before the first one is killed.
 
@@ -12,7 +12,7 @@ use crate::proc_stat::ids_in;
 
 /// Returns the ids of this process, of its ancestors and of their process groups. A hook may have started
 /// one of them, for example an sshd. The kill of its kin would end this process.
-pub fn own_kin() -> BTreeSet<i32> {
+fn own_kin() -> BTreeSet<i32> {
     let above = Process::own_ancestors().flat_map(|process| [process.pid, process.group]);
     above.chain([getpid().as_raw(), getpgrp().as_raw(), INIT]).collect()
 }
@@ -33,7 +33,7 @@ pub fn kill(found: &[i32]) -> Vec<i32> {
         let tree = ProcessTree::look();
         ahead = ahead.iter().flat_map(|pid| tree.ids_below(*pid)).chain(members(&groups)).collect();
     }
-    // The children go first: the kernel continues a stopped process group that loses its parent.
+    // What was found last goes first: the kernel continues a stopped process group that loses its parent.
     for pid in stopped.iter().rev() {
         signal_with_group(*pid, Signal::SIGKILL);
     }
@@ -60,3 +60,23 @@ fn members(groups: &[i32]) -> Vec<i32> {
 
 /// A signal to the process group with this id would go to all processes.
 const INIT: i32 = 1;
+
+#[cfg(test)]
+mod tests {
+    use nix::unistd::{getppid, setpgid};
+
+    use super::*;
+    use crate::testing::alone;
+
+    #[test]
+    fn this_process_and_those_above_it_are_left_out_with_their_groups() {
+        alone(|| {
+            let parent = Process::read(getppid().as_raw()).expect("it waits");
+            setpgid(Pid::from_raw(0), Pid::from_raw(0)).expect("it leads no session");
+            let own = [getpid().as_raw(), parent.pid, parent.group, INIT];
+            // First, so that a fault kills nothing.
+            assert!(own_kin().is_superset(&own.into()));
+            assert_eq!(kill(&own[..1]), [0; 0]);
+        });
+    }
+}
