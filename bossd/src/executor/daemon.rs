@@ -186,9 +186,7 @@ impl Daemon {
         transitions.set_worker(worker.orders().clone());
         let readiness = Readiness::new(config, target.clone(), survivors);
         let records = Records::start()?;
-        environment
-            .runner
-            .record_hooks(records.clone(), environment.config.node.record_directory());
+        environment.runner.record_hooks(&environment.config.node.record_directory())?;
         let target_watch = TargetWatch::new(target, environment.spared.clone(), records.clone());
         Ok(Self {
             environment,

@@ -27,7 +27,8 @@ pub mod unit_name;
 
 use std::borrow::Cow;
 use std::cell::OnceCell;
-use std::path::{Path, PathBuf};
+use std::io;
+use std::path::Path;
 use std::pin::Pin;
 
 use election::Span;
@@ -40,7 +41,6 @@ use self::running_hook::HookRecorder;
 use self::survivors::Survivors;
 use self::tree::orphans::TasksOf;
 use self::unchecked::UncheckedSuccesses;
-use super::record::records::Records;
 use super::transition::outcome::{Cut, HookOutcome, Step};
 use crate::clock::now;
 use crate::hooks::kept::Kept;
@@ -58,8 +58,9 @@ pub enum Runner {
 
 impl Runner {
     /// From now on, records each [`running_hook`] that is a child of this process.
-    pub(super) fn record_hooks(&self, records: Records, run_directory: PathBuf) {
-        self.direct().record_with(HookRecorder { records, run_directory });
+    pub(super) fn record_hooks(&self, run_directory: &Path) -> io::Result<()> {
+        self.direct().record_with(HookRecorder::start(run_directory)?);
+        Ok(())
     }
 
     /// Announces the call that probably follows the next one, so that it can start faster, or that

@@ -5,13 +5,14 @@
 //! No hook waits for the record, because its disk may not answer. Without it, the clean-up has the environment.
 #![allow(clippy::disallowed_methods, reason = "the permit's loop only hands work to the thread")]
 
-use std::path::{Path, PathBuf};
-use std::sync::LazyLock;
+use std::io;
+use std::path::Path;
+use std::sync::{Arc, LazyLock, Mutex, PoisonError};
 
 use nix::unistd::{Pid, getpgid, getsid};
 
 use crate::executor::record::Record;
-use crate::executor::record::records::Records;
+use crate::job_thread::JobThread;
 use crate::proc_stat::{ProcStat, boot_id, ids_in};
 
 /// The main process of a hook, which leads its process group.
@@ -23,22 +24,48 @@ pub(in crate::executor) struct RunningHook {
     session: i32,
 }
 
-/// Writes the record, beside the permit's loop.
+/// Writes the record on a thread of its own, because a transition waits for the thread of the other records.
 #[derive(Debug)]
 pub(super) struct HookRecorder {
-    pub(super) records: Records,
-    pub(super) run_directory: PathBuf,
+    thread: JobThread,
+    record: Record,
+    /// A slow disk gets only the newest change.
+    unwritten: Arc<Mutex<Option<Change>>>,
+}
+
+#[derive(Debug)]
+enum Change {
+    Begins(RunningHook),
+    Ended,
 }
 
 impl HookRecorder {
+    pub(super) fn start(run_directory: &Path) -> io::Result<Self> {
+        let record = Record::of_running_hook(run_directory);
+        Ok(Self { thread: JobThread::start("running hook")?, record, unwritten: Arc::default() })
+    }
+
     pub(super) fn begins(&self, hook: RunningHook) {
-        let record = Record::of_running_hook(&self.run_directory);
-        self.records.write(move || drop(record.keep(&[hook.line(&HOST)])));
+        self.post(Change::Begins(hook));
     }
 
     pub(super) fn ended(&self) {
-        let record = Record::of_running_hook(&self.run_directory);
-        self.records.write(move || drop(record.forget()));
+        self.post(Change::Ended);
+    }
+
+    fn post(&self, change: Change) {
+        if self.unwritten.lock().unwrap_or_else(PoisonError::into_inner).replace(change).is_some() {
+            return;
+        }
+        let (record, unwritten) = (self.record.clone(), self.unwritten.clone());
+        self.thread.run(move || {
+            let change = unwritten.lock().unwrap_or_else(PoisonError::into_inner).take();
+            match change {
+                Some(Change::Begins(hook)) if record.keep(&[hook.line(&HOST)]).is_ok() => {}
+                // Also after an error, because the record may name an earlier hook.
+                _ => drop(record.forget()),
+            }
+        });
     }
 }
 
@@ -51,10 +78,8 @@ impl RunningHook {
 
     /// Returns the hook that an earlier executor of this host has not seen end.
     pub(in crate::executor) fn recorded(run_directory: &Path) -> Option<Self> {
-        // At the start in any case, because the thread of the records must not wait for the kernel.
-        let host = HOST.as_str();
         let line = Record::of_running_hook(run_directory).read().pop()?;
-        let mut words = line.strip_prefix(host)?.strip_prefix(' ')?.split(' ');
+        let mut words = line.strip_prefix(HOST.as_str())?.strip_prefix(' ')?.split(' ');
         let (pid, began, session) = (words.next()?, words.next()?, words.next()?);
         let hook = Self {
             pid: pid.parse().ok()?,
@@ -98,20 +123,44 @@ static HOST: LazyLock<String> =
 mod tests {
     use std::os::unix::process::CommandExt;
     use std::process::Command;
+    use std::sync::mpsc;
 
     use super::*;
     use crate::executor::bench::run;
     use crate::executor::leftovers::{self, LeftoverScope};
 
+    /// Returns the record when the recorder has nothing left to do.
+    fn written(recorder: &HookRecorder, home: &Path) -> Option<RunningHook> {
+        let (done, is_done) = mpsc::channel();
+        recorder.thread.run(move || done.send(()).expect("the test waits"));
+        is_done.recv().expect("the thread runs");
+        RunningHook::recorded(home)
+    }
+
+    #[test]
+    fn a_slow_disk_gets_only_the_newest_hook_and_a_failed_write_leaves_no_earlier_one() {
+        let home = tempfile::tempdir().expect("a directory");
+        let recorder = HookRecorder::start(home.path()).expect("a thread");
+        let hook = |pid| RunningHook { pid, began: 500, session: 3 };
+        let (answer, disk) = mpsc::channel();
+        recorder.thread.run(move || disk.recv().expect("the test answers"));
+        for pid in 2..=100 {
+            recorder.ended();
+            recorder.begins(hook(pid));
+        }
+        assert_eq!(Arc::strong_count(&recorder.unwritten), 2, "one job waits");
+        answer.send(()).expect("the thread waits");
+        assert_eq!(written(&recorder, home.path()), Some(hook(100)));
+        std::fs::create_dir(home.path().join("hook.new")).expect("writable");
+        recorder.begins(hook(101));
+        assert_eq!(written(&recorder, home.path()), None);
+    }
+
     #[test]
     fn a_record_counts_until_its_hook_has_ended_and_only_in_its_boot() {
         let home = tempfile::tempdir().expect("a directory");
-        let records = Records::start().expect("a thread");
-        let recorder = HookRecorder { records, run_directory: home.path().to_owned() };
-        let read = || {
-            recorder.records.ask(|| ()).blocking_recv().expect("the thread runs");
-            RunningHook::recorded(home.path())
-        };
+        let recorder = HookRecorder::start(home.path()).expect("a thread");
+        let read = || written(&recorder, home.path());
         let hook = RunningHook { pid: 7, began: 500, session: 3 };
         recorder.begins(hook);
         assert_eq!(read(), Some(hook));

@@ -4,7 +4,8 @@
 use control::interface::Resign;
 use harness::{Bed, until};
 use nix::sys::signal::{Signal, kill};
-use nix::unistd::Pid;
+use nix::sys::stat::Mode;
+use nix::unistd::{Pid, mkfifo};
 
 use crate::disguised::lives;
 use crate::hooks_under_fire::{does, jobs, wrote};
@@ -127,4 +128,18 @@ fn the_daemons_of_a_promote_that_has_ended_run_until_the_demote_hooks() {
     assert_eq!(ended(&bed, index), 0);
     bed.boss_after(&boss);
     assert!(!daemons.into_iter().any(lives), "they run beside the next boss");
+}
+
+#[test]
+fn no_handover_waits_for_the_record_of_a_hook() {
+    let mut bed = Bed::start(&with_long_window(jobs()));
+    let boss = bed.boss();
+    bed.agree_on(&boss);
+    for index in 0..3 {
+        // Nobody reads it, so the next write of the record never ends.
+        let temporary = bed.node(index).dir.join("run/hook.new");
+        until("the end of the last write", || mkfifo(&temporary, Mode::S_IRWXU).ok());
+    }
+    bed.client(boss.index).resign(&Resign { force: None }).expect("two others could");
+    bed.boss_after(&boss);
 }
