@@ -3,6 +3,7 @@
 
 use std::fs::{self, OpenOptions};
 use std::io::Write;
+use std::sync::{Mutex, PoisonError};
 
 use control::interface::Switchover;
 use harness::{Bed, until};
@@ -17,9 +18,14 @@ const COPY: &str = "[ -e \"$0\" ] && [ $1 -lt 20000 ] || exit\n\
                     [ $1 = 5 ] && echo runs >>\"$0.log\"\n\
                     setsid /bin/sh \"$0\" $(($1 + 1)) &";
 
+/// The kernel gives each new session a full share of the processors. So several such processes at once
+/// leave too little for any cluster on a small machine.
+static TURN: Mutex<()> = Mutex::new(());
+
 /// Starts three nodes whose boss runs such a process through `prefix`. The process holds a lock. In each
 /// round, `end` makes the task start again on some node.
 fn never_runs_twice(rounds: usize, prefix: &str, end: impl Fn(&mut Bed)) {
+    let _turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
     let mut bed = Bed::prepare(&three());
     let copy = bed.dir().join("copy");
     fs::write(&copy, COPY).expect("writable");
