@@ -1,6 +1,7 @@
 //! The programs under test. They are built into the directory of the test itself before its first
 //! use, so that a test never runs an older bossd.
 
+use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::OnceLock;
@@ -27,7 +28,7 @@ pub fn first_bossd() -> PathBuf {
     static BUILT: OnceLock<PathBuf> = OnceLock::new();
     let directory = BUILT.get_or_init(|| {
         let target = built().parent().expect("the profile lies in the target directory");
-        let status = Command::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../first-release"))
+        let status = calling_cargo(concat!(env!("CARGO_MANIFEST_DIR"), "/../first-release"))
             .env("CARGO_TARGET_DIR", target)
             .status()
             .expect("a script of this repository");
@@ -39,16 +40,20 @@ pub fn first_bossd() -> PathBuf {
 
 /// Returns a call of cargo, for a program that cargo has started.
 pub fn cargo() -> Command {
-    let mut cargo = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    calling_cargo(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()))
+}
+
+fn calling_cargo(program: impl AsRef<OsStr>) -> Command {
+    let mut command = Command::new(program);
     for (variable, _) in std::env::vars_os() {
         // The variables that cargo sets for a test would make build scripts run again.
         let name = variable.to_string_lossy();
         let own = name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_");
         if own || name == "OUT_DIR" {
-            cargo.env_remove(&variable);
+            command.env_remove(&variable);
         }
     }
-    cargo
+    command
 }
 
 /// Builds the programs and returns their directory.
