@@ -1,6 +1,7 @@
 //! The processes in /proc, and the fields of `/proc/PID/stat` that bossd uses. The numbers are those of proc(5).
 
-use std::fs;
+use std::fs::{self, File};
+use std::io::{self, Read};
 use std::path::Path;
 use std::sync::LazyLock;
 
@@ -8,6 +9,15 @@ use std::sync::LazyLock;
 pub(crate) fn ids_in(directory: impl AsRef<Path>) -> impl Iterator<Item = i32> {
     let entries = fs::read_dir(directory).into_iter().flatten().flatten();
     entries.filter_map(|entry| entry.file_name().to_str()?.parse().ok())
+}
+
+/// Reads a file of a process. Such a file has no size, so `fs::read` would ask for it in up to ten pieces.
+/// A demote may wait for the files of thousands of processes.
+pub(crate) fn read_whole(path: impl AsRef<Path>) -> io::Result<Vec<u8>> {
+    let mut content = Vec::with_capacity(4096);
+    // Without `take`, two more system calls would ask for the size.
+    File::open(path)?.take(u64::MAX).read_to_end(&mut content)?;
+    Ok(content)
 }
 
 /// Returns the id of this boot; an empty one without /proc.
@@ -27,7 +37,7 @@ impl ProcStat {
 
     /// The same for a file of this format.
     pub(crate) fn read(path: impl AsRef<Path>) -> Self {
-        Self::parse(&fs::read(path).unwrap_or_default())
+        Self::parse(&read_whole(path).unwrap_or_default())
     }
 
     pub(crate) fn parse(stat: &[u8]) -> Self {

@@ -12,7 +12,7 @@ use crate::executor::runner::cgroup::is_where_we_are;
 use crate::executor::runner::tree::orphans::TasksOf;
 use crate::executor::stamp::Stamp;
 use crate::executor::{lock, worker};
-use crate::proc_stat::ProcStat;
+use crate::proc_stat::{ProcStat, read_whole};
 
 #[derive(Debug, Clone)]
 pub(super) struct EnvironQuestion {
@@ -46,7 +46,7 @@ enum Stage {
 impl EnvironQuestion {
     /// Returns `None` for a process that is known to be none of the wanted ones. This may wait for the kernel.
     pub(super) fn ask_about(&self, pid: i32) -> Option<EnvironAnswer> {
-        let environment = fs::read(self.path(pid, "environ"));
+        let environment = read_whole(self.path(pid, "environ"));
         let is_read = environment.is_ok();
         let environment = environment.unwrap_or_default();
         if self.is_in(&environment) {

@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
-use crate::proc_stat::ids_in;
+use crate::proc_stat::{ids_in, read_whole};
 use directories::Directories;
 
 /// The control groups of this host's service manager.
@@ -69,7 +69,8 @@ impl ManagerGroups {
     }
 
     fn unit_of(&self, pid: i32, wanted: impl Fn(&str) -> bool) -> Option<String> {
-        let groups = fs::read_to_string(self.proc.join(format!("{pid}/cgroup"))).ok()?;
+        let groups = read_whole(self.proc.join(format!("{pid}/cgroup"))).ok()?;
+        let groups = String::from_utf8_lossy(&groups);
         let paths = trees(&groups).filter_map(|(tree, path)| {
             let root = self.roots.iter().find(|(of, _)| of == tree);
             path.strip_prefix(root.map_or("", |(_, root)| root.as_str()))
