@@ -12,6 +12,8 @@ impl HooksConfig {
     /// The time from the end of a main process to the first demote hook that its stand-in starts,
     /// on a host with this many processes: it first looks for processes of earlier hooks. Measured:
     /// 2 to 8 ms with a hundred processes on a busy machine, and 10 us for each further process.
+    /// One that is younger than bossd takes about 75 us, which this leaves out: `--check` cannot
+    /// know their number, and would refuse files that it has always accepted.
     pub fn stand_in(processes: u64) -> Span {
         STAND_IN.plus(STAND_IN_PER_PROCESS.times(processes))
     }
