@@ -24,15 +24,14 @@ fn main() {
     println!("cargo::rustc-cfg=laid_out");
 }
 
-/// The list has the names of an optimised build with the option of `.cargo/config.toml`. Of all
-/// linkers, only the two that Rust uses by default understand the script.
+/// The list has the names of an optimised build. Of all linkers, only the two that Rust uses by
+/// default understand the script.
 fn is_possible() -> bool {
     let flags = variable("CARGO_ENCODED_RUSTFLAGS");
     let has_own_linker = !variable("RUSTC_LINKER").is_empty()
         || ["linker=", "fuse-ld", "ld-path"].iter().any(|option| flags.contains(option));
     variable("PROFILE") == "release"
         && variable("TARGET") == "x86_64-unknown-linux-gnu"
-        && flags.contains("symbol-mangling-version=v0")
         && !has_own_linker
 }
 

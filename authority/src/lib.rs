@@ -14,13 +14,19 @@ use control::identity::{Identity, NameOf, check_name};
 use control::token::AuthorityId;
 use rcgen::{
     CertificateParams, CertificateSigningRequestParams, DnType, ExtendedKeyUsagePurpose, Issuer,
-    KeyPair, KeyUsagePurpose, PublicKeyData, SanType, SerialNumber, SigningKey,
-    SubjectPublicKeyInfo, date_time_ymd,
+    KeyPair, KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, PublicKeyData, SanType, SerialNumber,
+    SigningKey, SubjectPublicKeyInfo, date_time_ymd,
 };
 use x509_parser::pem::Pem;
 use x509_parser::prelude::{FromDer, X509Certificate};
 
 pub use error::AuthorityError;
+
+/// Makes a key for a node or an authority. It is P-256, as in every release. The default of rcgen is P-384,
+/// which makes each handshake slower.
+pub fn new_key() -> Result<KeyPair, rcgen::Error> {
+    KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)
+}
 
 /// The authority, as read from its directory.
 pub struct Authority {
@@ -71,7 +77,7 @@ impl Authority {
         identity: &Identity,
         addresses: &[String],
     ) -> Result<(rcgen::Certificate, KeyPair), AuthorityError> {
-        let key = KeyPair::generate()?;
+        let key = new_key()?;
         Ok((self.certify(identity, addresses, &key)?, key))
     }
 

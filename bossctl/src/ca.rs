@@ -20,7 +20,7 @@ use authority::{
     read, read_certificates,
 };
 use control::identity::{Identity, NameOf, check_name};
-use rcgen::{BasicConstraints, CertifiedIssuer, DnType, IsCa, KeyPair, KeyUsagePurpose};
+use rcgen::{BasicConstraints, CertifiedIssuer, DnType, IsCa, KeyUsagePurpose};
 
 use crate::instances::Server;
 use crate::render;
@@ -42,7 +42,7 @@ pub fn init(dir: &Path, cluster: &str, out: &mut dyn Write) -> Result<(), CaErro
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
     params.distinguished_name.push(DnType::OrganizationName, CA_ORGANISATION);
     params.distinguished_name.push(DnType::CommonName, cluster);
-    let authority = CertifiedIssuer::self_signed(params, KeyPair::generate()?)?;
+    let authority = CertifiedIssuer::self_signed(params, authority::new_key()?)?;
     make_directory(dir)?;
     write_new(&key, authority.key().serialize_pem().as_bytes(), SECRET)?;
     write_new(&certificate, authority.pem().as_bytes(), PUBLIC)?;

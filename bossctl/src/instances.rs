@@ -162,7 +162,7 @@ impl Server {
 
     /// Returns the directory for the files of a new cluster.
     pub fn new_files(&self, instance: Option<&str>) -> PathBuf {
-        let name = instance.map(|name| format!("@{name}")).unwrap_or_default();
+        let name = instance.map_or_default(|name| format!("@{name}"));
         self.etc.join(format!("boss{name}"))
     }
 

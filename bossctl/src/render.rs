@@ -80,7 +80,7 @@ fn whole(status: &Status, colour: bool, add_details: fn(&Status, &mut Page)) -> 
     page.item("boss", &boss(status));
     if let Some(Paused { reason, until_s }) = &status.paused {
         let until = until_s.map_or_else(|| "it is resumed".to_owned(), wall_clock);
-        let reason = reason.as_ref().map(|reason| format!(" ({reason})")).unwrap_or_default();
+        let reason = reason.as_ref().map_or_default(|reason| format!(" ({reason})"));
         page.item("paused", &format!("no node can become boss until {until}{reason}"));
     }
     let quorum = status.quorum;
@@ -130,7 +130,7 @@ fn boss(status: &Status) -> String {
             reported.map(|it| format!("{}, epoch {}, as {} reports", it.node, it.epoch, it.by));
         return reported.unwrap_or_else(|| "none".to_owned());
     };
-    let since = since_ms.map(|since| format!(", for {}", duration(since))).unwrap_or_default();
+    let since = since_ms.map_or_default(|since| format!(", for {}", duration(since)));
     match phase {
         Phase::Boss => format!("{node} at {address}, epoch {epoch}{since}"),
         other => format!("{node} at {address}, epoch {epoch}, {}", phase_name(*other)),
@@ -153,7 +153,7 @@ fn this_node(status: &Status) -> String {
     }
     if let Some(left) = this.promise_left_ms {
         // After a restart it is unknown to which node.
-        let to = this.promise_to.as_ref().map(|to| format!(" to {to}")).unwrap_or_default();
+        let to = this.promise_to.as_ref().map_or_default(|to| format!(" to {to}"));
         let _ = write!(text, "; promise{to}, {} left", duration(left));
     }
     if let (false, Some(why)) = (this.eligible, &this.why_not) {
@@ -263,7 +263,7 @@ fn row(status: &Status, member: &Member, width: usize, page: &mut Page) {
 pub(crate) fn notes(member: &Member) -> Vec<String> {
     let mut notes = Vec::new();
     if let Some(Drained { reason, until_s }) = &member.drained {
-        let reason = reason.as_ref().map(|reason| format!(" ({reason})")).unwrap_or_default();
+        let reason = reason.as_ref().map_or_default(|reason| format!(" ({reason})"));
         let until = until_s.map(|until| format!(" until {}", wall_clock(until)));
         notes.push(format!("drained{}{reason}", until.unwrap_or_default()));
     }
@@ -272,7 +272,7 @@ pub(crate) fn notes(member: &Member) -> Vec<String> {
             0 | 1 => String::new(),
             many => format!(", {many} failures"),
         };
-        let why = why.as_ref().map(|why| format!(" ({why})")).unwrap_or_default();
+        let why = why.as_ref().map_or_default(|why| format!(" ({why})"));
         let left = duration(*left_ms);
         let what = if *only_if_lost {
             format!("for {left} boss only if the present one is lost")

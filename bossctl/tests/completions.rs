@@ -119,7 +119,7 @@ fn lines_with(placeholder: &str, command: &clap::Command, above: &str, lines: &m
     for argument in command.get_arguments() {
         let names = argument.get_value_names().unwrap_or_default();
         if names.iter().any(|name| name == placeholder) {
-            let option = argument.get_long().map(|long| format!("--{long} ")).unwrap_or_default();
+            let option = argument.get_long().map_or_default(|long| format!("--{long} "));
             lines.push(format!("{above}{option}"));
         }
     }

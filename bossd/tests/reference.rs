@@ -112,7 +112,7 @@ fn parse(text: &str) -> Result<Config, ConfigError> {
 /// A file in which this key has this value, or is missing.
 fn with(key: &str, value: Option<&str>) -> String {
     let (section, name) = key.split_once('.').expect("section and key");
-    let line = value.map(|value| format!("{name} = {value}\n")).unwrap_or_default();
+    let line = value.map_or_default(|value| format!("{name} = {value}\n"));
     let companion = COMPANIONS.iter().find(|(known, _)| *known == key).map(|(_, text)| *text);
     // Long enough for the longest escalation, which has to fit into it.
     let fence = if key == "hooks.escalation-timeout" { "fence-window = \"59s\"\n" } else { "" };

@@ -25,7 +25,7 @@ impl Node {
         let fresh = self.hard.state.timing.lease;
         let told = leader.progress.get(node);
         let told = told.filter(|it| it.heard.is_some_and(|heard| heard.elapsed(now) < fresh));
-        told.map(|it| it.facts.health).unwrap_or_default()
+        told.map_or_default(|it| it.facts.health)
     }
 
     /// H3: returns what the checks of `node` say against it.

@@ -192,7 +192,7 @@ impl Node {
     /// active.
     pub(crate) fn release_leadership(&mut self, reason: Reason) {
         let Mode::Leader(leader) = &self.standing else { return };
-        let claimed = self.own_claim().map(|held| held.epoch).unwrap_or_default();
+        let claimed = self.own_claim().map_or_default(|held| held.epoch);
         let epoch = self.executor.idle.max(claimed);
         let released = Released { epoch, term: leader.term, confirmed: false };
         self.own_released = Some(released);

@@ -165,7 +165,7 @@ impl Node {
             let gone = changed.voting().find_map(|it| Some((it, self.why_gone(it)?)));
             let silent = changed.voting().find(|it| !self.is_answering(it, now));
             let gone = gone.or(silent.map(|it| (it, "does not answer")));
-            let gone = gone.map(|(name, why)| format!(" ({name} {why})")).unwrap_or_default();
+            let gone = gone.map_or_default(|(name, why)| format!(" ({name} {why})"));
             let why = format!(
                 "too few of the voters that it would have answer{gone}, so the cluster would stop. \
                  Bring the others back, or remove them first"

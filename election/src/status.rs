@@ -219,7 +219,7 @@ impl Node {
     fn acting_leader(&self, now: Moment) -> Option<(NodeId, Epoch, Phase)> {
         let LeaderPhase { leader, phase, epoch, .. } = self.leader_phase.clone()?;
         let follows = self.leader.as_ref() == Some(&leader) && self.promise.runs(now);
-        Some((leader, epoch?, phase)).filter(|_| follows && phase.has_permit())
+        (follows && phase.has_permit()).then_some((leader, epoch?, phase))
     }
 
     fn peer_views(&self, now: Moment) -> Vec<PeerView> {

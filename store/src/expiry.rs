@@ -63,7 +63,8 @@ impl Expiry {
 /// Parses a time of a query, or a day.
 fn time(text: &str) -> Option<Timestamp> {
     let text = text.to_ascii_uppercase().replace("%3A", ":").replace("%2B", "+");
-    let of_day = || Some(text.parse::<Date>().ok()?.to_zoned(TimeZone::UTC).ok()?.timestamp());
+    let of_day =
+        || Some(text.parse::<Date>().ok()?.to_zoned_datetime(TimeZone::UTC).ok()?.timestamp());
     text.parse().ok().or_else(of_day)
 }
 

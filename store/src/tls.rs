@@ -4,7 +4,7 @@
 use std::io;
 use std::sync::Arc;
 
-use rustls::crypto::ring::default_provider;
+use rustls::crypto::CryptoProvider;
 use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{AlertDescription, CertificateError, ClientConfig};
 use rustls_pki_types::pem::PemObject;
@@ -49,7 +49,7 @@ impl ClientCertificate {
             let validity = own.validity();
             Expiry::of_certificate(validity.not_before.timestamp(), validity.not_after.timestamp())
         });
-        match CertifiedKey::from_der(chain, key, &default_provider()) {
+        match CertifiedKey::from_der(chain, key, &provider()) {
             Ok(certified) => Ok(Self { key: Arc::new(certified), expiry }),
             Err(rustls::Error::InconsistentKeys(_)) => {
                 Err("the key is not that of the first certificate: put the client certificate \
@@ -64,13 +64,18 @@ impl ClientCertificate {
     }
 }
 
+#[expect(deprecated, reason = "ring is the only crypto provider")]
+fn provider() -> CryptoProvider {
+    rustls::crypto::ring::default_provider()
+}
+
 impl Tls {
     pub(crate) fn new(
         name: &str,
         authorities: &Authorities,
         own: Option<ClientCertificate>,
     ) -> Result<Self, String> {
-        let config = ClientConfig::builder_with_provider(Arc::new(default_provider()))
+        let config = ClientConfig::builder_with_provider(Arc::new(provider()))
             .with_protocol_versions(&[&rustls::version::TLS13, &rustls::version::TLS12])
             .map_err(|error| error.to_string())?
             .with_root_certificates(authorities.roots());

@@ -73,7 +73,7 @@ fn a_bundle_is_read_as_it_was_written_and_tar_reads_it_too() {
         drop(fs::remove_file(&path));
         made.write(&path).expect("written");
         assert_eq!(fs::metadata(&path).expect("there").permissions().mode() & 0o777, 0o600);
-        assert!(Archive::read(&path).expect("a bundle") == made);
+        assert_eq!(Archive::read(&path).expect("a bundle"), made);
     }
     assert!(several().write(&path).is_err(), "one that is there is not overwritten");
     let to = home.path().join("to");

@@ -51,7 +51,7 @@ pub fn renew(request: &Issue<'_>, key: RenewKey, out: &mut dyn Write) -> Result<
     let was_valid_until = old.validity().not_after.timestamp();
     let new_key = match key {
         RenewKey::Keep => None,
-        RenewKey::Another => Some(KeyPair::generate()?),
+        RenewKey::Another => Some(authority::new_key()?),
     };
     let made = match &new_key {
         None => authority.certify(&identity, &addresses, &existing_key(&key_file, &old)?)?,
@@ -181,7 +181,7 @@ fn further_addresses(certificate: &X509Certificate<'_>, identity: &Identity) -> 
 
 fn names<'a>(certificate: &'a X509Certificate<'_>) -> Vec<GeneralName<'a>> {
     let names = certificate.subject_alternative_name().ok().flatten();
-    names.map(|names| names.value.general_names.clone()).unwrap_or_default()
+    names.map_or_default(|names| names.value.general_names.clone())
 }
 
 /// Returns the public key of the node. If the copy of its private key was removed here, as `ca issue`

@@ -89,9 +89,11 @@ fn a_certificate_holds_what_the_daemon_asks_for() {
     );
     signed.verify(leaf.tbs_certificate.as_ref(), &leaf.signature_value.data).expect("signed");
     assert_eq!(leaf.issuer().as_raw(), ca.subject().as_raw());
+    assert_eq!(leaf.public_key().algorithm, ca.public_key().algorithm, "both keys are P-256");
 
     // The key belongs to the certificate.
-    let key = KeyPair::from_pem(&read(&dir.join("beta/node.key")).expect("there")).expect("a key");
+    let key =
+        rcgen::KeyPair::from_pem(&read(&dir.join("beta/node.key")).expect("there")).expect("a key");
     assert_eq!(&*leaf.public_key().subject_public_key.data, key.public_key_raw());
 
     // Usable as client and server, not an authority, valid for nodes with a slow clock.

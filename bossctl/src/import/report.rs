@@ -54,7 +54,7 @@ fn members(cluster: &ImportedCluster, page: &mut ReportPage) {
             Some(priority) => format!("priority {priority}"),
             None => "default priority".to_owned(),
         };
-        let at = member.at.as_ref().map(|at| format!(" ({at})")).unwrap_or_default();
+        let at = member.at.as_ref().map_or_default(|at| format!(" ({at})"));
         page.line(&format!("  {:<width$}  {address}, {priority}{at}", member.name));
     }
 }

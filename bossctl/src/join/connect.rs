@@ -46,6 +46,7 @@ async fn ask_one(
     token: &Token,
     request: &JoinRequest,
 ) -> Result<Joined, JoinError> {
+    #[expect(deprecated, reason = "ring is the only crypto provider")]
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let pin = Arc::new(Pin::new(token.authority, provider.signature_verification_algorithms));
     let tls = client_config(provider, Arc::clone(&pin), token)?;
@@ -85,7 +86,7 @@ async fn exchange(connection: &Connection, request: &JoinRequest) -> Result<Vec<
 /// Encodes the request as members encode their messages: the length, the kind and the version
 /// before the body.
 fn frame(request: &JoinRequest) -> Vec<u8> {
-    let body = postcard::to_stdvec(request).expect("plain data");
+    let body = postcard::to_vec(request).expect("plain data");
     let length = u32::try_from(HEADER + body.len()).expect("the configuration is limited");
     let header = [&length.to_be_bytes()[..], &JOIN.to_be_bytes(), &VERSION].concat();
     [header, body].concat()

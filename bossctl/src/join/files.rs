@@ -59,7 +59,7 @@ impl ConfigDir<'_> {
         }
         let failed = |source| JoinError::Write { path: path.clone(), source };
         DirBuilder::new().recursive(true).mode(0o755).create(self.dir).map_err(failed)?;
-        let key = KeyPair::generate()?;
+        let key = authority::new_key()?;
         write_whole(&path, key.serialize_pem().as_bytes()).map_err(failed)?;
         Ok(key)
     }

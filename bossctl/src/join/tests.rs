@@ -55,6 +55,7 @@ fn server(authority: &Authority) -> quinn::ServerConfig {
     let (certificate, key) = authority.issue(&identity, &[]).expect("issued");
     let own = ::authority::certificates_in(&authority.pem).remove(0);
     let chain = vec![certificate.der().clone(), CertificateDer::from(own)];
+    #[expect(deprecated, reason = "ring is the only crypto provider")]
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let mut config = rustls::ServerConfig::builder_with_provider(provider)
         .with_protocol_versions(&[&rustls::version::TLS13])
@@ -88,7 +89,7 @@ async fn answer(
             kind: request.kind.unwrap_or(Kind::Observer),
         })
     };
-    let body = postcard::to_stdvec(&JoinReply::new(outcome)).expect("plain data");
+    let body = postcard::to_vec(&JoinReply::new(outcome)).expect("plain data");
     let length = u32::try_from(4 + body.len()).expect("short");
     let header = [&length.to_be_bytes()[..], &JOINED.to_be_bytes(), &[1, 9]].concat();
     send.write_all(&[header, body].concat()).await.expect("it reads");

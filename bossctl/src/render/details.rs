@@ -11,7 +11,7 @@ use super::{address, cluster, kind, link, notes, roles, standing, this_node};
 pub fn member(status: &Status, member: &Member, colour: bool) -> String {
     let mut page = Page::new(colour);
     page.item("cluster", &cluster(status));
-    let at = address(member).map(|address| format!(" at {address}")).unwrap_or_default();
+    let at = address(member).map_or_default(|address| format!(" at {address}"));
     page.item("member", &format!("{}{at}", member.name));
     let votes = if member.voter { "votes" } else { "does not vote" };
     let life = member.incarnation.as_deref().unwrap_or("not yet known");
@@ -137,7 +137,7 @@ fn discovery(status: &Status, page: &mut Page) {
     for (at, Discovery { by, at: target, found, trouble }) in status.discovery.iter().enumerate() {
         let label = if at == 0 { "finds" } else { "" };
         let what = if by == "dns" { "addresses" } else { "servers" };
-        let trouble = trouble.as_ref().map(|why| format!("; {why}")).unwrap_or_default();
+        let trouble = trouble.as_ref().map_or_default(|why| format!("; {why}"));
         page.item(label, &format!("{found} {what} by {by} ({target}){trouble}"));
     }
 }

@@ -18,7 +18,7 @@ pub fn explanation(explanation: &Explanation) -> String {
             Some(false) => "against",
             None => "open",
         };
-        let rule = ground.rule.as_ref().map(|rule| format!(" [{rule}]")).unwrap_or_default();
+        let rule = ground.rule.as_ref().map_or_default(|rule| format!(" [{rule}]"));
         page.item(label, &format!("{}{rule}", ground.text));
     }
     page.blank();

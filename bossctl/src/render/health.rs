@@ -74,7 +74,7 @@ fn list(label: &str, texts: Vec<String>, page: &mut Page) {
 }
 
 fn text(name: &str, check: &Check) -> String {
-    let weight = check.weight.map(|weight| format!(", weight {weight}")).unwrap_or_default();
+    let weight = check.weight.map_or_default(|weight| format!(", weight {weight}"));
     let name = format!("{name} ({}{weight})", check.kind);
     let does = match check.state {
         CheckState::Waiting => return format!("{name} has no result yet"),
@@ -82,7 +82,7 @@ fn text(name: &str, check: &Check) -> String {
         CheckState::Failing => "fails",
     };
     let said = check.said.as_ref().filter(|said| !said.is_empty());
-    let said = said.map(|said| format!(": {said}")).unwrap_or_default();
+    let said = said.map_or_default(|said| format!(": {said}"));
     format!("{name} {does} since {}{said}", wall_clock(check.since_s))
 }
 

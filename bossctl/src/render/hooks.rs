@@ -16,7 +16,7 @@ pub fn hooks(hooks: &Hooks) -> String {
     page.blank();
     for file in &hooks.files {
         let label = if file.runs { "runs" } else { "not" };
-        let why = file.why_not.as_ref().map(|why| format!(": {why}")).unwrap_or_default();
+        let why = file.why_not.as_ref().map_or_default(|why| format!(": {why}"));
         page.item(label, &format!("{}{why}", file.hook));
     }
     if hooks.files.is_empty() {

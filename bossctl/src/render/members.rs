@@ -63,7 +63,7 @@ fn problems(status: &Status, members: &[&Member], page: &mut Page) {
         let away = (!member.connected).then(|| super::link(status, member));
         let failing = member.checks.iter().filter(|check| check.state == CheckState::Failing);
         let failing = failing.map(|check| {
-            let said = check.said.as_ref().map(|said| format!(": {said}")).unwrap_or_default();
+            let said = check.said.as_ref().map_or_default(|said| format!(": {said}"));
             format!("check {} fails{said}", check.name)
         });
         let mut all: Vec<_> = away.into_iter().chain(failing).chain(super::notes(member)).collect();

@@ -229,7 +229,7 @@ static COLUMNS: [Column; 8] = [
         is_used: |row| row.own.is_some(),
         cell: |row, _| {
             let lease = row.own.and_then(|own| own.lease_ms);
-            unpainted(lease.map(gauge).unwrap_or_default())
+            unpainted(lease.map_or_default(gauge))
         },
     },
     Column {

@@ -104,7 +104,7 @@ pub(crate) fn panel(
     let width = usize::from(area.width);
     let heading = format!("-- {} {}", plain(heading), "-".repeat(width));
     let heading: String = heading.chars().take(width).collect();
-    let heading = Some(Line::styled(heading, paint.heading())).filter(|_| area.height > 1);
+    let heading = (area.height > 1).then(|| Line::styled(heading, paint.heading()));
     put(&heading.into_iter().chain(lines.iter().cloned()).collect::<Vec<_>>(), area, buffer);
 }
 

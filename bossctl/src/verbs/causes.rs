@@ -50,7 +50,7 @@ impl Causes {
         let member = status.member(node)?;
         let why = self.failed.get(node);
         if let Some(held_off) = held_off(member) {
-            let why = why.map(|why| format!(" ({why})")).unwrap_or_default();
+            let why = why.map_or_default(|why| format!(" ({why})"));
             return Some(format!("{node} is held off: {}{why}", held_off.cause));
         }
         if let Some(why) = why {

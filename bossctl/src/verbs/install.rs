@@ -217,7 +217,7 @@ pub(super) fn overlooked(server: &Server, daemon: &Daemon) -> String {
     let remark = |earlier: PathBuf| {
         format!("{} still reads {}: move that file away first.\n", daemon.unit(), earlier.display())
     };
-    earlier.map(remark).unwrap_or_default()
+    earlier.map_or_default(remark)
 }
 
 /// Returns the next steps for an instance whose directories are set in its configuration.

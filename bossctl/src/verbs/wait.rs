@@ -61,7 +61,7 @@ pub(super) fn wait_for(socket: &Path, goal: &Goal, timeout: Duration) -> Result<
 fn reason(status: &Status) -> String {
     let worst = status.posture.reasons.first();
     let worst = worst.filter(|_| status.posture.level == Level::Unsafe);
-    worst.map(|reason| format!(" ({reason})")).unwrap_or_default()
+    worst.map_or_default(|reason| format!(" ({reason})"))
 }
 
 /// Returns the time of the boot clock, which includes suspends.

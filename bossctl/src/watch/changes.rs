@@ -46,7 +46,7 @@ fn boss(entry: &Entry) -> String {
         (Some(_), false) => "was boss already",
     };
     let gap = entry.without_boss_ms.map(|ms| span(Duration::from_millis(ms)));
-    let gap = gap.map(|gap| format!(", {gap} after the last one")).unwrap_or_default();
+    let gap = gap.map_or_default(|gap| format!(", {gap} after the last one"));
     let check = entry.failed_check.as_ref().map(|check| format!("; {check}"));
     format!("{node} {how}, epoch {epoch} ({cause}){gap}{}", check.unwrap_or_default())
 }

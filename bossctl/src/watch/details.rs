@@ -36,7 +36,7 @@ fn check(check: &Check, now_s: u64) -> Detail {
         CheckState::Failing => "fails",
     };
     let said = check.said.as_ref().filter(|said| !said.is_empty());
-    let said = said.map(|said| format!(": {said}")).unwrap_or_default();
+    let said = said.map_or_default(|said| format!(": {said}"));
     let text = format!("check {} {does} since {}{said}", check.name, time(check.since_s, now_s));
     Detail { text, fails: check.state == CheckState::Failing }
 }
@@ -51,7 +51,7 @@ fn task(task: &Task, now_s: u64) -> Detail {
     };
     let last = task.started_s.map(|at_s| format!(", last run {}", time(at_s, now_s)));
     let took = task.took_ms.map(|ms| format!(", took {}", span(Duration::from_millis(ms))));
-    let said = task.output.last().map(|said| format!(": {said}")).unwrap_or_default();
+    let said = task.output.last().map_or_default(|said| format!(": {said}"));
     let failed = task.failed.as_ref().map(|why| format!("; it failed: {why}{said}"));
     let more: String = [last, took, failed].into_iter().flatten().collect();
     let text = format!("task {} ({}) {does}{more}", task.name, task.when);

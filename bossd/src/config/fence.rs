@@ -20,7 +20,7 @@ pub(super) fn check_fence(
     let given = table.strings("run", problems);
     let timeout =
         table.time("timeout", |text| parse_span_within(text, SHORTEST, LONGEST), problems);
-    let words = given.map(|given| given.value).unwrap_or_default();
+    let words = given.map_or_default(|given| given.value);
     if words.is_empty() {
         // The default timeout beside an empty command is not an error.
         if let Some(timeout) = timeout.filter(|timeout| timeout.value != DEFAULT) {

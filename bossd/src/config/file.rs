@@ -329,8 +329,7 @@ pub(super) fn parse_choice<T: Clone>(text: &str, choices: &[(&str, T)]) -> Resul
     }
     let words: Vec<_> = choices.iter().map(|(word, _)| *word).collect();
     let near = nearest(text, words.iter().copied())
-        .map(|near| format!("; did you mean \"{near}\"?"))
-        .unwrap_or_default();
+        .map_or_default(|near| format!("; did you mean \"{near}\"?"));
     let help = format!("one of {}{near}", words.join(", "));
     Err(Mistake::new(format!("{} is unknown", quoted(text)), help))
 }

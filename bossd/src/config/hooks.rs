@@ -122,7 +122,7 @@ fn check_escalation_command(
     directory: &Path,
     problems: &mut Problems<'_>,
 ) -> Option<Vec<String>> {
-    let words = given.map(|given| given.value).unwrap_or_default();
+    let words = given.map_or_default(|given| given.value);
     if words.is_empty() {
         let message = "on-fence-failure = \"command\" needs `escalation-command`";
         let help = "write escalation-command = [\"/usr/local/sbin/isolate\", \"--now\"]";

@@ -272,7 +272,7 @@ impl KeepalivedSection {
         let words = std::iter::once(script.path.display().to_string());
         let words: Vec<_> = words.chain(script.arguments.clone()).collect();
         let own = script.user.as_ref().filter(|user| self.user.as_ref() != Some(*user));
-        let user = own.map(|user| format!(" as {user}")).unwrap_or_default();
+        let user = own.map_or_default(|user| format!(" as {user}"));
         Some(words.join(" ") + &user)
     }
 }

@@ -180,7 +180,7 @@ fn command(
     cluster: &str,
     node: &str,
 ) -> Command {
-    let epoch = order.epoch.map(|epoch| epoch.to_string()).unwrap_or_default();
+    let epoch = order.epoch.map_or_default(|epoch| epoch.to_string());
     let environment = [
         ("PATH", PATH.to_owned()),
         ("BOSS_TARGET", order.target.clone()),

@@ -285,8 +285,8 @@ impl HookCheckInput {
     fn ask(&self) -> HookCheckResult {
         let directory = self.read();
         let found = directory.as_ref();
-        let files = found.map(|found| list(found, &self.keepalived)).unwrap_or_default();
-        let skipped_hooks = found.map(|found| found.skipped.clone()).unwrap_or_default();
+        let files = found.map_or_default(|found| list(found, &self.keepalived));
+        let skipped_hooks = found.map_or_default(|found| found.skipped.clone());
         let changed = kept::changed(&self.run_directory).or_else(|| self.added(found.ok()?));
         let verdict = directory.and_then(|found| match found.refused.first() {
             None => Ok(()),

@@ -189,7 +189,6 @@ mod tests {
 
     use zbus::connection::Builder;
     use zbus::object_server::SignalEmitter;
-    use zbus::zvariant;
 
     use super::*;
 
@@ -200,7 +199,7 @@ mod tests {
 
     #[zbus::interface(name = "org.freedesktop.login1.Manager")]
     impl Logind {
-        fn inhibit(&self, what: &str, who: &str, why: &str, mode: &str) -> zvariant::OwnedFd {
+        fn inhibit(&self, what: &str, who: &str, why: &str, mode: &str) -> zbus::OwnedFd {
             assert_eq!((what, who, mode), ("sleep", "bossd", "delay"));
             assert!(why.contains("boss"), "systemd-inhibit --list shows it: {why}");
             let (ours, theirs) = UnixStream::pair().expect("a pair");
@@ -230,14 +229,12 @@ mod tests {
 
     #[tokio::test]
     async fn a_sleep_waits_for_the_lock_which_is_dropped_once_and_taken_anew_afterwards() {
-        let (here, there) = tokio::net::UnixStream::pair().expect("a pair");
+        let (here, there) = std::os::unix::net::UnixStream::pair().expect("a pair");
         let logind = Logind { locks: std::sync::Mutex::default() };
         let server = Builder::unix_stream(there)
             .server(zbus::Guid::generate())
-            .expect("a guid")
             .p2p()
             .serve_at("/org/freedesktop/login1", logind)
-            .expect("a path")
             .build();
         let client = Builder::unix_stream(here).p2p().build();
         let (server, client) = tokio::join!(server, client);

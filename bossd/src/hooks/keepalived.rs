@@ -353,7 +353,7 @@ mod tests {
         let why = |text: &str, mode| {
             std::fs::write(&file, text).expect("ours");
             std::fs::set_permissions(&file, std::fs::Permissions::from_mode(mode)).expect("ours");
-            refused(&config).first().map(|it| it.reason.to_string()).unwrap_or_default()
+            refused(&config).first().map_or_default(|it| it.reason.to_string())
         };
         assert!(why("#!/bin/sh\r\n", 0o755).contains("carriage return"));
         assert!(why("#!/bin/sh\n", 0o644).contains("chmod"));

@@ -105,7 +105,7 @@ pub fn keep(run_directory: &Path, hooks: &[Hook]) -> Result<Vec<Hook>, String> {
         }
         let (file, identity, text) = read(&path, room.min(MOST))?;
         let mut memory = Memory { links: links.clone(), ..Memory::default() };
-        let interpreter = text.as_deref().map(start::interpreter).unwrap_or_default();
+        let interpreter = text.as_deref().map_or_default(start::interpreter);
         let copy = if let Some(text) = text {
             room = room.saturating_sub(identity.size);
             let place = place_of(&path, &mut directories);

@@ -4,6 +4,7 @@
 //! a message, but keeps it in the cluster state, which it stores and publishes.
 
 use std::collections::BTreeMap;
+use std::fmt::Display;
 
 use data_encoding::HEXLOWER;
 use election::{
@@ -70,8 +71,9 @@ pub fn decode<T: for<'de> Deserialize<'de>>(bytes: &[u8]) -> Result<(T, Extensio
 /// Encodes with postcard. Cannot fail, because our types have no maps of unknown length.
 pub fn to_bytes<T: Serialize + ?Sized>(value: &T) -> Vec<u8> {
     // With room for the messages of each heartbeat, which would otherwise grow several times.
-    postcard::to_io(value, Vec::with_capacity(64))
-        .expect("plain data is always encodable into memory")
+    let mut bytes = Vec::with_capacity(64);
+    postcard::to_extend(value, &mut bytes).expect("plain data is always encodable into memory");
+    bytes
 }
 
 /// Decodes the value of one extension.
@@ -79,8 +81,7 @@ pub fn from_bytes<T: for<'de> Deserialize<'de>>(bytes: &[u8]) -> Result<T, Schem
     postcard::from_bytes(bytes).map_err(encoding)
 }
 
-#[expect(clippy::needless_pass_by_value, reason = "for map_err")]
-fn encoding(error: postcard::Error) -> SchemaError {
+fn encoding(error: impl Display) -> SchemaError {
     SchemaError::Encoding(error.to_string())
 }
 
@@ -233,7 +234,7 @@ impl StateExtensions {
         }
         let list = state.members.iter().map(|(name, member)| {
             let mut member = member.clone();
-            member.extensions = members.remove(name.as_str()).map(core).unwrap_or_default();
+            member.extensions = members.remove(name.as_str()).map_or_default(core);
             let returns_as = member.extensions.remove(&RETURNS_AS);
             member.returns_as = returns_as.map(|bytes| kind_of(from_bytes(&bytes)?)).transpose()?;
             let added_s = member.extensions.remove(&ADDED);

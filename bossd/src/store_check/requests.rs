@@ -95,7 +95,7 @@ impl CheckedStore {
         if let Some(why) = found.as_ref().and_then(|object| other_data(&object.bytes)) {
             return Err(why.to_owned());
         }
-        let bytes = found.map(|object| object.bytes).unwrap_or_default();
+        let bytes = found.map_or_default(|object| object.bytes);
         let used_by = named_cluster(&bytes);
         let has_other_authority = |ids: &Vec<_>| is_of_other_ids(&bytes, ids);
         if let (Some(own), Some(other)) = (&self.cluster, &used_by)

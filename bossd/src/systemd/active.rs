@@ -6,8 +6,7 @@ use std::pin::Pin;
 
 use zbus::export::futures_core::Stream;
 use zbus::message::Type;
-use zbus::zvariant::{ObjectPath, OwnedObjectPath, OwnedValue};
-use zbus::{Connection, MatchRule, MessageStream};
+use zbus::{Connection, MatchRule, MessageStream, ObjectPath, OwnedObjectPath, OwnedVariant};
 
 const SYSTEMD: &str = "org.freedesktop.systemd1";
 const AT: &str = "/org/freedesktop/systemd1";
@@ -34,11 +33,11 @@ impl ActiveState {
         let path = path.into_inner();
         let rule = MatchRule::builder()
             .msg_type(Type::Signal)
-            .sender(SYSTEMD)?
-            .interface(PROPERTIES)?
-            .member("PropertiesChanged")?
-            .path(path.clone())?
-            .build();
+            .sender(SYSTEMD)
+            .interface(PROPERTIES)
+            .member("PropertiesChanged")
+            .path(path.clone())
+            .build()?;
         let stream = MessageStream::for_match_rule(rule, bus, None).await?;
         // Otherwise systemd forgets an inactive unit, and may not send the first change after its next
         // start. Only root may ask for this.
@@ -69,7 +68,7 @@ impl ActiveState {
                 continue;
             }
             let body = message.body();
-            let changed: zbus::Result<(String, HashMap<String, OwnedValue>, Vec<String>)> =
+            let changed: zbus::Result<(String, HashMap<String, OwnedVariant>, Vec<String>)> =
                 body.deserialize();
             let Ok((_, values, _)) = changed else { continue };
             let state = values.get("ActiveState").and_then(|value| <&str>::try_from(value).ok());
@@ -89,7 +88,7 @@ async fn property(
     let body = (UNIT, name);
     let answer =
         bus.call_method(Some(SYSTEMD), path.clone(), Some(PROPERTIES), "Get", &body).await?;
-    let value: OwnedValue = answer.body().deserialize()?;
+    let value: OwnedVariant = answer.body().deserialize()?;
     Ok(<&str>::try_from(&value)?.to_owned())
 }
 
@@ -138,15 +137,12 @@ mod tests {
 
     #[tokio::test]
     async fn a_unit_is_active_until_systemd_says_something_else() {
-        let (here, there) = tokio::net::UnixStream::pair().expect("a pair");
+        let (here, there) = std::os::unix::net::UnixStream::pair().expect("a pair");
         let server = Builder::unix_stream(there)
             .server(zbus::Guid::generate())
-            .expect("a guid")
             .p2p()
             .serve_at(AT, Manager { unit: WEB })
-            .expect("a path")
             .serve_at(WEB, Web { load: "not-found", active: "inactive" })
-            .expect("a path")
             .build();
         let client = Builder::unix_stream(here).p2p().build();
         let (server, client) = tokio::join!(server, client);

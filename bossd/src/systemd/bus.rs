@@ -24,7 +24,11 @@ impl BusError {
     /// Returns whether the callee answered, so the connection itself works.
     pub fn is_an_answer(&self) -> bool {
         let Self::Failed { error, .. } = self else { return false };
-        matches!(error, zbus::Error::MethodError(..) | zbus::Error::Failure(_))
+        // FDO: an error with a standard name, such as AccessDenied.
+        matches!(
+            error,
+            zbus::Error::MethodError(..) | zbus::Error::FDO(_) | zbus::Error::Failure(_)
+        )
     }
 }
 
@@ -91,7 +95,7 @@ impl Bus {
     /// Connects as the user of this process.
     async fn connect(&self) -> zbus::Result<Connection> {
         // zbus would connect to an address on a separate thread and wait for it.
-        let stream = UnixStream::connect(SOCKET).await?;
+        let stream = UnixStream::connect(SOCKET).await?.into_std()?;
         let connection = Builder::unix_stream(stream).build().await?;
         if self.units {
             unit::subscribe(&connection).await?;
@@ -135,6 +139,37 @@ mod tests {
         let text = silent.await.expect_err("no answer arrives").to_string();
         assert_eq!(text, "nobody does not answer within 20 ms (hello)");
         assert!(begun.elapsed(clock::now()) >= patience);
+    }
+
+    struct Refusing;
+
+    #[zbus::interface(name = "org.example.Refusing")]
+    #[expect(clippy::unused_self, reason = "a method on the bus needs it")]
+    impl Refusing {
+        fn start(&self) -> zbus::fdo::Result<()> {
+            Err(zbus::fdo::Error::AccessDenied("not for you".to_owned()))
+        }
+    }
+
+    #[tokio::test]
+    async fn a_refusal_is_an_answer_and_a_closed_connection_is_none() {
+        let (here, there) = std::os::unix::net::UnixStream::pair().expect("a pair");
+        let server = Builder::unix_stream(there).server(zbus::Guid::generate()).p2p();
+        let server = server.serve_at("/", Refusing).build();
+        let (server, client) = tokio::join!(server, Builder::unix_stream(here).p2p().build());
+        let (server, client) = (server.expect("served"), client.expect("connected"));
+        let start = async || {
+            let call =
+                client.call_method(None::<&str>, "/", Some("org.example.Refusing"), "Start", &());
+            within("systemd", "starting", Span::from_secs(60), call).await.expect_err("no start")
+        };
+        let refused = start().await;
+        assert!(refused.is_an_answer(), "{refused:?}");
+        let said = "systemd: starting: org.freedesktop.DBus.Error.AccessDenied: not for you";
+        assert_eq!(refused.to_string(), said);
+        server.close().await.expect("closed");
+        let lost = start().await;
+        assert!(!lost.is_an_answer(), "{lost:?}");
     }
 
     #[tokio::test]

@@ -5,7 +5,6 @@ use std::pin::Pin;
 
 use zbus::export::futures_core::Stream;
 use zbus::message::Type;
-use zbus::zvariant;
 use zbus::{Connection, MatchRule, MessageStream};
 
 const LOGIND: &str = "org.freedesktop.login1";
@@ -19,14 +18,14 @@ pub async fn delay(bus: &Connection) -> zbus::Result<OwnedFd> {
     let why = "The boss hands over before this host sleeps";
     let body = ("sleep", "bossd", why, "delay");
     let answer = bus.call_method(Some(LOGIND), AT, Some(MANAGER), "Inhibit", &body).await?;
-    Ok(answer.body().deserialize::<zvariant::OwnedFd>()?.into())
+    Ok(answer.body().deserialize::<zbus::OwnedFd>()?.into())
 }
 
 /// Returns whether logind knows of a sleep that it has announced and that has not ended.
 pub async fn is_under_way(bus: &Connection) -> zbus::Result<bool> {
     let body = (MANAGER, "PreparingForSleep");
     let answer = bus.call_method(Some(LOGIND), AT, Some(PROPERTIES), "Get", &body).await?;
-    Ok(answer.body().deserialize::<zvariant::OwnedValue>()?.try_into()?)
+    answer.body().deserialize::<zbus::OwnedVariant>()?.try_into()
 }
 
 /// Receives the signals.
@@ -40,11 +39,11 @@ impl SleepWatch {
     pub async fn begin(bus: &Connection) -> zbus::Result<Self> {
         let rule = MatchRule::builder()
             .msg_type(Type::Signal)
-            .sender(LOGIND)?
-            .interface(MANAGER)?
-            .member("PrepareForSleep")?
-            .path(AT)?
-            .build();
+            .sender(LOGIND)
+            .interface(MANAGER)
+            .member("PrepareForSleep")
+            .path(AT)
+            .build()?;
         Ok(Self { stream: MessageStream::for_match_rule(rule, bus, None).await? })
     }
 

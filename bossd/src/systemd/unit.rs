@@ -9,8 +9,7 @@ use std::pin::Pin;
 
 use zbus::export::futures_core::Stream;
 use zbus::message::Type;
-use zbus::zvariant::{Fd, ObjectPath, OwnedValue, Value};
-use zbus::{Connection, MatchRule, MessageStream};
+use zbus::{Connection, Fd, MatchRule, MessageStream, ObjectPath, OwnedVariant, Variant};
 
 pub(crate) const MANAGER: &str = "org.freedesktop.systemd1.Manager";
 const SYSTEMD: &str = "org.freedesktop.systemd1";
@@ -35,12 +34,12 @@ impl Transient {
     /// systemd has accepted the job.
     pub async fn start(self, bus: &Connection, pipes: [OwnedFd; 3]) -> zbus::Result<()> {
         let Self { name, description, command: (program, arguments), environment, most_us } = self;
-        let [input, output, error] = pipes.map(|pipe| Value::from(Fd::from(pipe)));
-        let properties: Vec<(&str, Value<'_>)> = vec![
+        let [input, output, error] = pipes.map(|pipe| Variant::from(Fd::from(pipe)));
+        let properties: Vec<(&str, Variant<'_>)> = vec![
             ("Description", description.into()),
             // The start is complete when the program was executed, not only forked.
             ("Type", "exec".into()),
-            ("ExecStart", Value::from(vec![(program, arguments, false)])),
+            ("ExecStart", Variant::from(vec![(program, arguments, false)])),
             ("Environment", environment.into()),
             ("StandardInputFileDescriptor", input),
             ("StandardOutputFileDescriptor", output),
@@ -55,7 +54,7 @@ impl Transient {
             ("DefaultDependencies", false.into()),
             ("CollectMode", "inactive-or-failed".into()),
         ];
-        let others: Vec<(&str, Vec<(&str, Value<'_>)>)> = Vec::new();
+        let others: Vec<(&str, Vec<(&str, Variant<'_>)>)> = Vec::new();
         let body = (name, "fail", properties, others);
         bus.call_method(Some(SYSTEMD), AT, Some(MANAGER), "StartTransientUnit", &body).await?;
         Ok(())
@@ -103,11 +102,11 @@ impl UnitWatch {
     pub async fn begin(bus: &Connection, unit: &str) -> zbus::Result<Self> {
         let rule = MatchRule::builder()
             .msg_type(Type::Signal)
-            .sender(SYSTEMD)?
-            .interface("org.freedesktop.DBus.Properties")?
-            .member("PropertiesChanged")?
-            .path(object_path(unit))?
-            .build();
+            .sender(SYSTEMD)
+            .interface("org.freedesktop.DBus.Properties")
+            .member("PropertiesChanged")
+            .path(object_path(unit))
+            .build()?;
         let stream = MessageStream::for_match_rule(rule, bus, None).await?;
         Ok(Self { stream, is_connected: true, known: UnitState::default() })
     }
@@ -139,7 +138,7 @@ impl UnitWatch {
                 continue;
             }
             let body = message.body();
-            let changed: zbus::Result<(String, HashMap<String, OwnedValue>, Vec<String>)> =
+            let changed: zbus::Result<(String, HashMap<String, OwnedVariant>, Vec<String>)> =
                 body.deserialize();
             if let Ok((_, values, _)) = changed {
                 self.known.learn(&values);
@@ -155,7 +154,7 @@ impl UnitWatch {
 }
 
 impl UnitState {
-    fn learn(&mut self, values: &HashMap<String, OwnedValue>) {
+    fn learn(&mut self, values: &HashMap<String, OwnedVariant>) {
         let number = |name: &str| values.get(name).and_then(|value| i32::try_from(value).ok());
         if let Some(code) = number("ExecMainCode") {
             self.code = code;
@@ -199,8 +198,8 @@ fn object_path(unit: &str) -> ObjectPath<'static> {
 mod tests {
     use super::*;
 
-    fn values(list: &[(&str, Value<'_>)]) -> HashMap<String, OwnedValue> {
-        let owned = |value: &Value<'_>| value.try_to_owned().expect("no descriptor");
+    fn values(list: &[(&str, Variant<'_>)]) -> HashMap<String, OwnedVariant> {
+        let owned = |value: &Variant<'_>| value.try_to_owned().expect("no descriptor");
         list.iter().map(|(name, value)| ((*name).to_owned(), owned(value))).collect()
     }
 

@@ -23,7 +23,7 @@ impl Authority {
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
         params.distinguished_name.push(DnType::OrganizationName, ::authority::CA_ORGANISATION);
         params.distinguished_name.push(DnType::CommonName, "web");
-        let key = KeyPair::generate().expect("a key");
+        let key = ::authority::new_key().expect("a key");
         Self(CertifiedIssuer::self_signed(params, key).expect("an authority"))
     }
 
@@ -36,7 +36,7 @@ impl Authority {
             params.distinguished_name.push(DnType::CommonName, name);
             params
         };
-        let key = || KeyPair::generate().expect("a key");
+        let key = || ::authority::new_key().expect("a key");
         let root = CertifiedIssuer::self_signed(authority(-HOUR, "root"), key()).expect("a root");
         let middle = CertifiedIssuer::signed_by(authority(-HOUR / 2, "middle"), key(), &root);
         let middle = Self(middle.expect("an authority"));
@@ -88,7 +88,7 @@ impl Authority {
             SanType::DnsName(name.dns_name().try_into().expect("ASCII")),
             SanType::URI(name.uri().try_into().expect("ASCII")),
         ];
-        let key = KeyPair::generate().expect("a key");
+        let key = ::authority::new_key().expect("a key");
         let certificate = params.signed_by(&key, &self.0).expect("a certificate");
         TlsMaterial {
             ca: file("ca.crt", self.pem()),

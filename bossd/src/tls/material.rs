@@ -97,7 +97,7 @@ impl TlsMaterial {
     fn needs_restart_for(&self, credentials: &Path, end: Option<i64>) -> Option<String> {
         let files = [&self.ca, &self.certificate, &self.key];
         let credential = files.into_iter().find(|file| file.path.starts_with(credentials))?;
-        let before = end.map(|end| format!(" before {}", date(end))).unwrap_or_default();
+        let before = end.map_or_default(|end| format!(" before {}", date(end)));
         Some(format!(
             "{} is a credential of the unit, which systemd loads only at the start: after a \
              renewal, put the new file into it (`systemd-creds encrypt`, if it is encrypted), and \

@@ -19,6 +19,7 @@ pub use identity::{AuthorityId, ClusterKind, authority_id, cluster_id, cluster_i
 pub use material::{CertFacts, MOST_AUTHORITIES, TlsFile, TlsMaterial, date, days};
 
 /// The crypto provider, passed explicitly everywhere.
+#[expect(deprecated, reason = "ring is the only crypto provider")]
 pub fn provider() -> Arc<CryptoProvider> {
     Arc::new(rustls::crypto::ring::default_provider())
 }

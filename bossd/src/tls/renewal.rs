@@ -2,7 +2,7 @@
 //! holds the authority answers ([`super::signing`]). Requests are created and checked by the
 //! executors. The electors, which use the network, only carry them.
 
-use rcgen::{CertificateParams, KeyPair};
+use rcgen::CertificateParams;
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, UnixTime};
 use serde::{Deserialize, Serialize};
@@ -67,7 +67,7 @@ impl TlsMaterial {
     pub fn request_renewal(&self) -> Result<(NewKey, RenewalRequest), RenewalError> {
         let parsed = self.parse()?;
         let in_use = self.check_key(&parsed)?;
-        let key = KeyPair::generate()?;
+        let key = ::authority::new_key()?;
         let request = CertificateParams::default().serialize_request(&key)?.der().to_vec();
         let schemes = provider().signature_verification_algorithms.supported_schemes();
         let signer = in_use.key.choose_scheme(&schemes).ok_or(RenewalError::Key)?;

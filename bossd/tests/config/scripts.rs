@@ -6,7 +6,7 @@ use super::*;
 fn sections(config: &Config) -> Vec<String> {
     let section = |section: &config::KeepalivedSection| {
         let scripts = [&section.notify, &section.master].into_iter().flatten().map(|script| {
-            let user = script.user.as_ref().map(|user| format!(" as {user}")).unwrap_or_default();
+            let user = script.user.as_ref().map_or_default(|user| format!(" as {user}"));
             format!(", {} {}{user}", script.name, script.path.display())
         });
         let (kind, name) = (section.subject.kind(), &section.subject.name);

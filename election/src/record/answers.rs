@@ -244,7 +244,7 @@ impl Proxy {
         let promise = record.and_then(|record| record.promise.as_ref());
         let is_mine = promise.is_some_and(|it| self.is_to_me(it));
         if !is_mine && leads(cover.term) && !node.sabotage.is(Mutant::N10TrustsTheStore) {
-            let term = record.map(|record| record.term).unwrap_or_default();
+            let term = record.map_or_default(|record| record.term);
             self.breaks(cover.life, cover.term, term);
         }
     }

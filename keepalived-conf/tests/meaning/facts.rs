@@ -10,12 +10,12 @@ pub(crate) fn facts(server: &Server) -> Vec<String> {
     facts.extend(server.name.iter().map(|name| format!("name {}", name.value)));
     facts.extend(server.recipients.iter().map(|mail| format!("recipient {}", mail.value)));
     for fifo in &server.fifos {
-        let reader = fifo.reader.as_ref().map(command).unwrap_or_default();
+        let reader = fifo.reader.as_ref().map_or_default(command);
         facts.push(format!("fifo {} {reader}", fifo.path).trim_end().to_owned());
     }
     facts.extend(server.balancing.iter().map(|block| format!("balancing {}", block.text)));
     for Other { keyword, of, .. } in &server.others {
-        let of = of.as_ref().map(|of| format!(" of {of}")).unwrap_or_default();
+        let of = of.as_ref().map_or_default(|of| format!(" of {of}"));
         facts.push(format!("other {}{of}", keyword.name));
     }
     for instance in &server.instances {
@@ -94,7 +94,7 @@ fn tracker(it: &Tracker) -> String {
             format!("interface, down {down_for:?}, up {up_for:?}")
         }
     };
-    let never = it.never.map(|never| format!(", never: {never:?}")).unwrap_or_default();
+    let never = it.never.map_or_default(|never| format!(", never: {never:?}"));
     format!("tracks {}: {watched}, {:?}{never}", it.name, it.weight)
 }
 
@@ -115,7 +115,7 @@ fn scripts(it: &Scripts) -> Vec<String> {
 /// Words are divided by `|`, because they can have blanks.
 fn command(it: &Command) -> String {
     let user = it.user.as_ref().map(|user| {
-        let group = user.group.as_ref().map(|group| format!(":{group}")).unwrap_or_default();
+        let group = user.group.as_ref().map_or_default(|group| format!(":{group}"));
         format!(" as {}{group}", user.name)
     });
     format!("{}{}", it.argv.join("|"), user.unwrap_or_default())

@@ -32,6 +32,7 @@ fn start_for(
 ) -> (Server, String) {
     let signing_key = KeyPair::generate().unwrap();
     let cert = params.self_signed(&signing_key).unwrap();
+    #[expect(deprecated, reason = "ring is the only crypto provider")]
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let verifier = WebPkiClientVerifier::builder_with_provider(clients.into(), provider.clone());
     let verifier = verifier.build().unwrap_or_else(|_| WebPkiClientVerifier::no_client_auth());

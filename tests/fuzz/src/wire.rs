@@ -106,7 +106,7 @@ fn damage(draw: &mut Draw<'_>, frame: &mut Frame) {
 /// The first message of a member. Its refusal is shown on terminals on both sides.
 fn hello(bytes: &[u8]) {
     let Ok(hello) = postcard::from_bytes::<Hello>(bytes) else { return };
-    let again = postcard::to_stdvec(&hello).expect("plain data");
+    let again = postcard::to_vec(&hello).expect("plain data");
     assert_eq!(postcard::from_bytes::<Hello>(&again).as_ref(), Ok(&hello));
     let beta = Identity::new("web", "beta").expect("valid names");
     for shadow in [false, true] {
@@ -125,7 +125,7 @@ fn hello(bytes: &[u8]) {
 /// file.
 fn order(bytes: &[u8]) {
     let Ok(order) = postcard::from_bytes::<ForwardedOrder>(bytes) else { return };
-    let again = postcard::to_stdvec(&order).expect("plain data");
+    let again = postcard::to_vec(&order).expect("plain data");
     assert_eq!(postcard::from_bytes::<ForwardedOrder>(&again).as_ref(), Ok(&order));
     if let Ok(command) = core_command(&order.command, crate::control::WALL_S) {
         crate::control::is_published(command);
@@ -134,14 +134,14 @@ fn order(bytes: &[u8]) {
 
 fn report(bytes: &[u8]) {
     let Ok(report) = postcard::from_bytes::<CommandReport>(bytes) else { return };
-    let again = postcard::to_stdvec(&report).expect("plain data");
+    let again = postcard::to_vec(&report).expect("plain data");
     assert_eq!(postcard::from_bytes::<CommandReport>(&again).as_ref(), Ok(&report));
     let _ = report.outcome();
 }
 
 fn foreseen(bytes: &[u8]) {
     let Ok(foreseen) = postcard::from_bytes::<Foreseen>(bytes) else { return };
-    let again = postcard::to_stdvec(&foreseen).expect("plain data");
+    let again = postcard::to_vec(&foreseen).expect("plain data");
     assert_eq!(postcard::from_bytes::<Foreseen>(&again).as_ref(), Ok(&foreseen));
     let _ = foreseen.outcome();
 }

@@ -62,13 +62,20 @@ fn built() -> &'static Path {
     BUILT.get_or_init(build)
 }
 
-fn build() -> PathBuf {
-    // TARGET/PROFILE/deps/TEST, or TARGET/PROFILE/PROGRAM
+/// Returns cargo's target directory, in which this test or program lies.
+pub fn target_directory() -> PathBuf {
+    profile_directory().parent().expect("the profile lies in the target directory").to_owned()
+}
+
+/// Returns TARGET/PROFILE. How deep a test lies below it is up to cargo.
+fn profile_directory() -> PathBuf {
     let own = std::env::current_exe().expect("a test knows its own path");
-    let beside = own.parent().expect("a program lies in a directory");
-    let is_test = beside.file_name().is_some_and(|name| name == "deps");
-    let directory = beside.ancestors().nth(usize::from(is_test)).expect("below the profile's");
-    let target = directory.parent().expect("the profile lies in the target directory");
+    let found = own.ancestors().find(|directory| directory.join(".cargo-lock").exists());
+    found.expect("this program lies where cargo has built it").to_owned()
+}
+
+fn build() -> PathBuf {
+    let (directory, target) = (profile_directory(), target_directory());
     let profile = match directory.file_name().and_then(|name| name.to_str()) {
         Some("debug") | None => "dev",
         Some(name) => name,
@@ -88,5 +95,5 @@ fn build() -> PathBuf {
         .status()
         .expect("cargo runs");
     assert!(status.success(), "cargo cannot build bossd and the witness");
-    directory.to_owned()
+    directory
 }

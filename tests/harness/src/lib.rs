@@ -18,7 +18,7 @@ mod steering;
 pub mod store;
 
 pub use bed::{Acting, Bed, Seen, acting, agreed, plan, until, until_closely, until_seen};
-pub use binaries::{bossctl, bossd, cargo, first_bossd, witness};
+pub use binaries::{bossctl, bossd, cargo, first_bossd, target_directory, witness};
 pub use clock::boot_ns;
 pub use judge::{Edge, Line};
 pub use lease::renewals;

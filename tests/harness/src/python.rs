@@ -9,9 +9,7 @@ use std::process::Command;
 /// beside the build output, so `cargo clean` removes it. It is created again if `requirements` has
 /// changed.
 pub fn environment(name: &str, requirements: &Path) -> Result<PathBuf, String> {
-    let own = std::env::current_exe().expect("a test knows its own path");
-    let target = own.ancestors().nth(3).expect("TARGET/PROFILE/deps/TEST");
-    let environment = target.join("tools").join(name);
+    let environment = crate::target_directory().join("tools").join(name);
     let (wanted, made) = (fs::read(requirements), environment.join("requirements.txt"));
     let wanted = wanted.map_err(|error| format!("{}: {error}", requirements.display()))?;
     if fs::read(&made).is_ok_and(|from| from == wanted) {

@@ -79,7 +79,7 @@ fn part<const N: usize>(frame: &[u8], at: usize) -> Option<[u8; N]> {
 
 /// The Internet checksum (RFC 1071) of an even number of bytes.
 pub(crate) fn checksum(bytes: &[u8]) -> u16 {
-    let words = bytes.chunks_exact(2).map(|pair| u32::from(u16::from_be_bytes([pair[0], pair[1]])));
+    let words = bytes.as_chunks().0.iter().map(|pair| u32::from(u16::from_be_bytes(*pair)));
     let sum: u32 = words.sum();
     let sum = (sum & 0xffff) + (sum >> 16);
     !u16::try_from((sum & 0xffff) + (sum >> 16)).expect("it has 16 bits")

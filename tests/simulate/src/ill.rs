@@ -40,7 +40,7 @@ impl World {
     ) -> bool {
         let health = |name: &NodeId| {
             let host = self.cluster.find(name);
-            host.map(|host| self.cluster.hosts[host].health).unwrap_or_default()
+            host.map_or_default(|host| self.cluster.hosts[host].health)
         };
         let priority = |name: &NodeId| {
             let member = state.members.find(name);

@@ -12,7 +12,6 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use crate::cgroup::Groups;
-use crate::packages::target;
 use crate::tree::Tree;
 
 /// A host. Dropping it removes it with its disk.
@@ -283,7 +282,7 @@ fn processes(space: &str) -> Vec<Pid> {
 
 /// Returns the directory with the disks of all machines.
 pub(crate) fn hosts() -> PathBuf {
-    target().join("systemd-hosts")
+    harness::target_directory().join("systemd-hosts")
 }
 
 /// Removes the disks of killed tests. `network::sweep` has already removed their mounts and

@@ -7,7 +7,7 @@ use network::command::run;
 use nix::unistd::geteuid;
 
 use crate::machine::hosts;
-use crate::packages::{Packages, target};
+use crate::packages::Packages;
 use crate::tree::Tree;
 
 /// Returns the tree and the packages, or why no machine can be booted here.
@@ -55,7 +55,7 @@ fn trees() -> PathBuf {
     let home = || given("HOME").map(|home| home.join(".cache"));
     let cache = given("BOSS_CACHE")
         .or_else(|| given("XDG_CACHE_HOME").or_else(home).map(|cache| cache.join("boss")));
-    cache.unwrap_or_else(target).join("systemd-trees")
+    cache.unwrap_or_else(harness::target_directory).join("systemd-trees")
 }
 
 /// Checks that overlayfs works: each machine's disk is a layer over the tree.

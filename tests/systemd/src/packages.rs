@@ -20,7 +20,8 @@ impl Packages {
     /// Finds the packages in the directory `BOSS_PACKAGES`, or else in the target directory.
     pub fn find() -> Result<Self, String> {
         let given = std::env::var_os("BOSS_PACKAGES").filter(|given| !given.is_empty());
-        let directory = given.map_or_else(|| target().join("packages"), PathBuf::from);
+        let directory =
+            given.map_or_else(|| harness::target_directory().join("packages"), PathBuf::from);
         let (deb, others) = (one(&directory, "deb", ""), directory.join(FOR_TESTS));
         let (newer_deb, older_deb) = (one(&others, "deb", LATER), one(&others, "deb", OLDER));
         match (deb, newer_deb, older_deb) {
@@ -43,14 +44,6 @@ fn one(directory: &Path, kind: &str, part: &str) -> Option<PathBuf> {
     let named = found.filter(|entry| entry.file_name().to_string_lossy().contains(part));
     let mut paths = named.map(|entry| entry.path());
     paths.find(|path| path.extension().is_some_and(|extension| extension == kind))
-}
-
-/// Returns the target directory of this test or program.
-pub(crate) fn target() -> PathBuf {
-    // TARGET/PROFILE/deps/TEST, or TARGET/PROFILE/PROGRAM
-    let own = std::env::current_exe().expect("a test knows its own path");
-    let is_test = own.parent().is_some_and(|directory| directory.ends_with("deps"));
-    own.ancestors().nth(if is_test { 3 } else { 2 }).unwrap_or_else(|| Path::new("/")).to_owned()
 }
 
 /// The directory and the names used by tests/systemd/later-package and tests/systemd/older-package.

@@ -122,4 +122,4 @@ const USUAL_ADVERT: Duration = Duration::from_secs(1);
 /// The profile `lan`.
 const USUAL_TAKEOVER: Duration = Duration::from_millis(1300);
 /// The limit of `failback-delay`.
-const LONGEST_DELAY: Duration = Duration::from_secs(24 * 3600);
+const LONGEST_DELAY: Duration = Duration::from_hours(24);

@@ -73,7 +73,7 @@ pub fn commands(picture: &Picture, asked: &Apply) -> Result<Vec<ClusterCommand>,
     let readmit = wanted.state.member_changes != MemberChanges::ByCommand;
     let is_other = readmit != (state.member_changes != MemberChanges::ByCommand);
     let readmit = ClusterCommand::Member(MemberOrder::SetReadmit { readmit });
-    Ok(Some(readmit).filter(|_| is_other).into_iter().chain([settings]).collect())
+    Ok(is_other.then_some(readmit).into_iter().chain([settings]).collect())
 }
 
 fn parse(picture: &Picture, file: &str, text: &str) -> Result<ClusterConfig, Refusal> {

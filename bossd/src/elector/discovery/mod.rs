@@ -145,7 +145,7 @@ impl Discovery {
         let before = self.dns.take();
         self.dns = discovery.dns.clone().map(|name| {
             let before = before.filter(|before| before.name == name);
-            let found = before.map(|before| before.found).unwrap_or_default();
+            let found = before.map_or_default(|before| before.found);
             DnsResults { name, found, trouble: None, asked: None, is_asking: false }
         });
         let broadcast = discovery.broadcast.then_some(Way::Broadcast);

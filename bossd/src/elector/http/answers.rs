@@ -197,7 +197,7 @@ fn events(site: &Site, request: &HttpRequest, _: &[u8]) -> Response {
         let text = "too many clients listen: try again later, or read /status.json";
         return Response::line(503, text).header("Retry-After", "5");
     };
-    Response::events(Some(place).filter(|_| request.method == Method::Get))
+    Response::events((request.method == Method::Get).then_some(place))
 }
 
 fn openapi(_: &Site, _: &HttpRequest, _: &[u8]) -> Response {

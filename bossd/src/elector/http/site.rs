@@ -127,7 +127,7 @@ impl Shown {
             // The sentence is the same for each member. This node may have been removed.
             let member = status.member(&status.node).or(status.members.first());
             let explained = member.and_then(|it| explain(&self.picture, self.at, &it.name));
-            explained.map(|explained| explained.if_lost).unwrap_or_default()
+            explained.map_or_default(|explained| explained.if_lost)
         })
     }
 

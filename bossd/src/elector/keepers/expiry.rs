@@ -75,7 +75,7 @@ pub(super) fn changes(before: Option<&ClusterState>, after: &ClusterState) -> Ve
 }
 
 fn how(until: Option<u64>, reason: &str) -> String {
-    let until = until.map(|until| format!(" until {}", utc(until))).unwrap_or_default();
+    let until = until.map_or_default(|until| format!(" until {}", utc(until)));
     if reason.is_empty() { until } else { format!("{until} ({reason})") }
 }
 

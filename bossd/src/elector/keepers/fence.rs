@@ -174,7 +174,7 @@ impl Fences {
             orders.push(FenceOrder {
                 run: self.last,
                 target: node.to_string(),
-                address: member.map(|member| member.address.to_string()).unwrap_or_default(),
+                address: member.map_or_default(|member| member.address.to_string()),
                 epoch: loss.epoch,
             });
             silence.stage = FenceStage::Runs(FenceRun { number: self.last, failures, loss });

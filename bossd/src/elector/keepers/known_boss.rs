@@ -38,7 +38,7 @@ impl Driver {
             return;
         }
         let report = boss.map(|(node, address, epoch)| {
-            (node.to_string(), address.map(ToString::to_string).unwrap_or_default(), epoch.0)
+            (node.to_string(), address.map_or_default(ToString::to_string), epoch.0)
         });
         let until = now.plus(LIVES).into();
         self.executor.send_if_idle(ToExecutor::Known { boss: report, until });

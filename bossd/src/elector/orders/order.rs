@@ -96,7 +96,7 @@ impl ClusterCommand {
 impl fmt::Display for ClusterCommand {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let ending = |for_s: &Option<u64>, reason: &str| {
-            let length = for_s.map(|s| format!(" for {s} s")).unwrap_or_default();
+            let length = for_s.map_or_default(|s| format!(" for {s} s"));
             if reason.is_empty() { length } else { format!("{length} ({reason})") }
         };
         match self {
@@ -304,7 +304,7 @@ fn no_longer(was: bool) -> &'static str {
 }
 
 fn until_text(until: Option<u64>) -> String {
-    until.map(|until| format!(" until {}", utc(until))).unwrap_or_default()
+    until.map_or_default(|until| format!(" until {}", utc(until)))
 }
 
 pub(super) fn refusal(error: &CommandError) -> Refusal {

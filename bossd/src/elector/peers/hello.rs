@@ -42,8 +42,8 @@ impl Hello {
     /// Returns the ids by which the sender knows its cluster.
     fn cluster_ids(&self) -> impl Iterator<Item = u128> {
         let others = self.extensions.iter().filter(|(number, _)| *number == OTHER_IDS);
-        let others = others.flat_map(|(_, bytes)| bytes.chunks_exact(16).take(MOST_IDS));
-        let others = others.filter_map(|id| id.try_into().ok().map(u128::from_be_bytes));
+        let others = others.flat_map(|(_, bytes)| bytes.as_chunks().0.iter().take(MOST_IDS));
+        let others = others.copied().map(u128::from_be_bytes);
         std::iter::once(self.cluster_id).chain(others)
     }
 
@@ -162,7 +162,7 @@ pub(super) fn certified(connection: &Connection) -> Result<Identity, Setback> {
 
 /// Sends `hello` as the only frame of the stream.
 pub(super) async fn send(stream: &mut SendStream, kind: u16, hello: &Hello) -> Result<(), Setback> {
-    let body = postcard::to_stdvec(hello).expect("a Hello is plain data");
+    let body = postcard::to_vec(hello).expect("a Hello is plain data");
     let bytes =
         Frame::new(kind, body).to_stream().map_err(|error| Setback::Failed(error.to_string()))?;
     stream.write_all(&bytes).await.map_err(|error| Setback::Failed(error.to_string()))?;
@@ -344,7 +344,7 @@ pub(super) mod tests {
 
     #[test]
     fn the_bytes_of_a_hello_are_these() {
-        let bytes = postcard::to_stdvec(&hello()).expect("plain data");
+        let bytes = postcard::to_vec(&hello()).expect("plain data");
         assert_eq!(bytes, b"\x07\x04beta\x01\x02\x03\x00\x00\x00\x06a = 1\n\x00");
     }
 }

@@ -168,7 +168,7 @@ struct OpenRecord {
 
 impl OpenRecord {
     fn new(access: StoreAccess, former: Option<&Self>, helpers: &Helpers) -> Self {
-        let last_seat = former.map(|it| Rc::clone(&it.last_seat)).unwrap_or_default();
+        let last_seat = former.map_or_default(|it| Rc::clone(&it.last_seat));
         last_seat.set(access.seat);
         let former = former.and_then(|it| it.object.as_ref().ok()).map(Related::Former);
         let object = StoreObject::open(&access, access.beside.as_deref(), former, helpers);

@@ -126,7 +126,7 @@ impl ExplainedNode<'_> {
         grounds.extend(self.moved(history));
         if let Some(paused) = &self.snapshot.state.paused {
             let reason = Some(&paused.reason).filter(|reason| !reason.is_empty());
-            let reason = reason.map(|reason| format!(" ({reason})")).unwrap_or_default();
+            let reason = reason.map_or_default(|reason| format!(" ({reason})"));
             let text = format!("paused{reason}: no new boss is promoted");
             // A pause does not end a boss. It only prevents the next promotion.
             let holds = if self.acts() { None } else { Some(false) };
@@ -143,7 +143,7 @@ impl ExplainedNode<'_> {
             quorum.connected,
             quorum.voters,
             quorum.needed,
-            advice(self.status).map(|advice| format!("; {advice}")).unwrap_or_default()
+            advice(self.status).map_or_default(|advice| format!("; {advice}"))
         );
         let holds = quorum.connected >= quorum.needed;
         grounds.push(ground(About::Quorum, "L1", Some(holds), text));
@@ -213,7 +213,7 @@ impl ExplainedNode<'_> {
             }
             Some(why) => {
                 let detail = self.held_off().and_then(|held_off| held_off.why.as_ref());
-                let detail = detail.map(|detail| format!(" ({detail})")).unwrap_or_default();
+                let detail = detail.map_or_default(|detail| format!(" ({detail})"));
                 let text = format!("it cannot be boss: {why}{detail}{remedy}");
                 ground(About::Eligibility, "W5", Some(false), text)
             }

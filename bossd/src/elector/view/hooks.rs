@@ -145,9 +145,7 @@ fn facts(picture: &Picture, event: HookEvent) -> HookContext {
     let at_rest = if is_in_fault { HookState::Fault } else { HookState::Backup };
     HookContext {
         cluster: status.cluster.clone(),
-        transition: epoch
-            .map(|epoch| transition_id(&node, epoch, event.as_str()))
-            .unwrap_or_default(),
+        transition: epoch.map_or_default(|epoch| transition_id(&node, epoch, event.as_str())),
         state: match event {
             HookEvent::Promote | HookEvent::Reassert => HookState::Master,
             HookEvent::Members

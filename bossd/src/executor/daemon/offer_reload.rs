@@ -284,8 +284,7 @@ impl Daemon {
             problems.len(),
             problems.join("\n")
         );
-        let asks =
-            self.reloads.under_way.take().map(|under_way| under_way.asks).unwrap_or_default();
+        let asks = self.reloads.under_way.take().map_or_default(|under_way| under_way.asks);
         let outcome = ReloadOutcome { node: self.me(), problems, ..ReloadOutcome::default() };
         self.finish_reload(asks, outcome);
     }

@@ -36,8 +36,8 @@ pub(super) fn send(path: &str, units: &[&str]) -> io::Result<OwnedFd> {
 }
 
 fn stop_unit(unit: &str) -> zbus::Result<Message> {
-    let call = Message::method_call(AT, "StopUnit")?.interface(MANAGER)?;
-    call.with_flags(Flags::NoReplyExpected)?.build(&(unit, "replace"))
+    let call = Message::method_call(AT, "StopUnit").interface(MANAGER);
+    call.with_flags(Flags::NO_REPLY_EXPECTED).build(&(unit, "replace"))
 }
 
 /// The login of D-Bus for the user that the kernel names.

@@ -36,7 +36,7 @@ pub fn run(target: &str, event: &str) -> u8 {
         "promote" => start(&systemd, target, record.as_ref(), limit),
         "reassert" => start_again(&systemd, target, record.as_ref(), limit),
         "demote" => {
-            let remembered = record.map(|record| record.read()).unwrap_or_default();
+            let remembered = record.map_or_default(|record| record.read());
             Stop::here(systemd, target, Followers::of(target, &remembered), urgent).carry_out(limit)
         }
         // Other events do not concern the units.
@@ -223,7 +223,7 @@ fn what_is_left(active: &[String], running: &[UnitProcess]) -> String {
 }
 
 fn why_not(active: &[String], running: &[UnitProcess], refused: Option<String>) -> String {
-    let refused = refused.map(|why| format!(" ({why})")).unwrap_or_default();
+    let refused = refused.map_or_default(|why| format!(" ({why})"));
     let mut units: Vec<_> =
         active.iter().chain(running.iter().map(|process| &process.unit)).collect();
     units.dedup();

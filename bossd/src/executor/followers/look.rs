@@ -111,7 +111,7 @@ impl TargetWatch {
             self.check.start(now, move || {
                 let systemd = Systemctl::new(spared);
                 let look = look(&systemd, &name, asks).ok()?;
-                let recorded = record.map(|record| record.read()).unwrap_or_default();
+                let recorded = record.map_or_default(|record| record.read());
                 let gone = gone::among(&recorded, &look.members, &systemd, &Processes::here());
                 Some(Look { gone, ..look })
             });

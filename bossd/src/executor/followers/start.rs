@@ -94,7 +94,7 @@ pub(super) fn start_again(
         return Ok(());
     }
     // A unit that no longer declares that it follows may still run.
-    let recorded = record.map(Record::read).unwrap_or_default();
+    let recorded = record.map_or_default(Record::read);
     let followers = Followers::of(target, &recorded);
     start_all(systemd, followers, target, record, limit.saturating_sub(begun.elapsed()))
 }
@@ -165,7 +165,7 @@ fn judge(
 
 /// Returns the time on the clock that systemd uses for its timestamps.
 pub(super) fn now_us() -> u64 {
-    let time = clock_gettime(ClockId::CLOCK_MONOTONIC).map(Duration::from).unwrap_or_default();
+    let time = clock_gettime(ClockId::CLOCK_MONOTONIC).map_or_default(Duration::from);
     u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
 }
 

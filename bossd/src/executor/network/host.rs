@@ -68,7 +68,7 @@ fn default_of_v4(text: &str) -> Option<String> {
         let words: Vec<&str> = line.split_whitespace().collect();
         let [interface, destination, .., metric, mask, _, _, _] = words[..] else { return None };
         let is_default = destination == "00000000" && mask == "00000000";
-        Some((metric.parse::<u32>().ok()?, interface.to_owned())).filter(|_| is_default)
+        is_default.then_some((metric.parse::<u32>().ok()?, interface.to_owned()))
     };
     text.lines().filter_map(route).min().map(|(_, interface)| interface)
 }
@@ -81,7 +81,7 @@ fn default_of_v6(text: &str) -> Option<String> {
         let [_, length, _, _, _, metric, _, _, _, interface] = words[..] else { return None };
         // The kernel has a default route through "lo" that refuses everything.
         let is_default = length == "00" && interface != "lo";
-        Some((u32::from_str_radix(metric, 16).ok()?, interface.to_owned())).filter(|_| is_default)
+        is_default.then_some((u32::from_str_radix(metric, 16).ok()?, interface.to_owned()))
     };
     text.lines().filter_map(route).min().map(|(_, interface)| interface)
 }

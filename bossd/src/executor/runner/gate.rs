@@ -219,7 +219,7 @@ pub(super) fn encode(call: &Call, program: &HookProgram) -> io::Result<Vec<u8>> 
         arguments: program.arguments(call).into_iter().map(OsString::from).collect(),
         environment: environment.collect(),
     };
-    let text = postcard::to_stdvec(&command).map_err(io::Error::other)?;
+    let text = postcard::to_vec(&command).map_err(io::Error::other)?;
     let length = u32::try_from(text.len()).map_err(io::Error::other)?;
     Ok([&length.to_le_bytes(), text.as_slice()].concat())
 }

@@ -272,7 +272,7 @@ fn ask_for_delegation(unit: &str) -> Option<bool> {
         std::thread::sleep(BETWEEN_LOOKS);
     }
     let _ = asked.kill();
-    let said = asked.wait_with_output().map(|output| output.stdout).unwrap_or_default();
+    let said = asked.wait_with_output().map_or_default(|output| output.stdout);
     String::from_utf8_lossy(&said).trim().strip_prefix("Delegate=").map(|value| value == "yes")
 }
 

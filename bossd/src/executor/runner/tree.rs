@@ -94,7 +94,7 @@ pub async fn kill(
     // same group, and the next call if this is late. Both come from one reading, because the group
     // changes while the hook is killed.
     let in_group = |tree: &ProcessTree| -> (Vec<Process>, Vec<Process>) {
-        let members = group.map(Group::members).unwrap_or_default().into_iter();
+        let members = group.map_or_default(Group::members).into_iter();
         let members: Vec<_> = members.filter_map(Process::read).filter(|it| it.lives).collect();
         let others = LazyCell::new(|| {
             let is_spared =

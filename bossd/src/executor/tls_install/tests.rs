@@ -109,7 +109,7 @@ fn accepted_files_stay_together_if_the_removal_of_the_old_ones_was_killed_and_th
         }
         settle(&server.config);
         let is_new = removed > 0;
-        assert!(server.present() == *(if is_new { &server.new } else { &server.in_use }));
+        assert_eq!(server.present(), *(if is_new { &server.new } else { &server.in_use }));
         assert!(server.is_tidy(), "{removed}: {:?}", server.names());
         if is_new {
             for file in [&server.in_use.ca, &server.in_use.certificate, &server.in_use.key] {

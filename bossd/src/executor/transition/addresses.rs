@@ -12,7 +12,7 @@ use tracing::warn;
 
 use super::cuts::{demote_cut, reached};
 use super::disks::{Disks, PreparedHooks, Preparing, does_not_answer};
-use super::sequence::{DemoteLimit, PromoteResult};
+use super::sequence::DemoteLimit;
 use super::{PATIENCE, Running, Transitions};
 use crate::clock;
 use crate::config::Config;
@@ -35,7 +35,8 @@ pub(super) struct Preparation {
 pub(super) enum NotBegun {
     /// For the operator.
     Problem(String),
-    Over(PromoteResult),
+    Cancelled,
+    PermitOver,
 }
 
 impl Preparation {
@@ -49,7 +50,7 @@ impl Preparation {
         let prepared = prepared.map_err(NotBegun::Problem)?;
         if !places.is_empty() {
             let until = permit_end(&machine, epoch);
-            let until = until.ok_or(NotBegun::Over(PromoteResult::PermitOver))?;
+            let until = until.ok_or(NotBegun::PermitOver)?;
             let set = network.set(epoch, until, places);
             answer_within(PATIENCE, set).await.map_err(NotBegun::Problem)?;
         }

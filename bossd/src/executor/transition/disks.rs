@@ -72,7 +72,7 @@ impl Disks {
             addresses: Record::of_addresses(&config.node.record_directory()),
             keepalived: config.keepalived.clone(),
             followers: Record::of_followers(&config.node.run_directory),
-            members: target.map(Target::members).unwrap_or_default(),
+            members: target.map_or_default(Target::members),
             target: target
                 .map(|target| TargetHook { known: target.hook(true), unknown: target.hook(false) }),
         }

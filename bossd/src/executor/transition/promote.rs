@@ -69,22 +69,24 @@ impl Transitions {
                 biased;
                 // Asked first each time, so that a promote that was cancelled sets no address.
                 _ = cancelled.wait_for(|cancelled| *cancelled) => {
-                    Err(NotBegun::Over(PromoteResult::Cancelled(None)))
+                    Err(NotBegun::Cancelled)
                 }
                 prepared = preparation.carry_out(epoch) => prepared,
             };
             let PreparedHooks { hooks, scripts } = match prepared {
                 Ok(prepared) => prepared,
                 Err(not_begun) => {
+                    let over = |result| {
+                        lines::promoted(&transition, &result, begun);
+                        None
+                    };
                     let why_not = match not_begun {
                         NotBegun::Problem(problem) => {
                             lines::not_promoting(&transition, &problem);
                             Some(problem)
                         }
-                        NotBegun::Over(result) => {
-                            lines::promoted(&transition, &result, begun);
-                            None
-                        }
+                        NotBegun::Cancelled => over(PromoteResult::Cancelled(None)),
+                        NotBegun::PermitOver => over(PromoteResult::PermitOver),
                     };
                     let _ = outcomes.send(Outcome::Promoted { success: false, why_not });
                     return;

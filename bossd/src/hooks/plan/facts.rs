@@ -104,7 +104,7 @@ pub(super) fn environment(event: HookEvent, facts: &HookContext) -> Vec<(&'stati
     } = facts;
     let states = presence.iter().flatten().map(|(name, state)| format!("{name}={state}"));
     let presence: Vec<_> = states.collect();
-    let text = |value: &Option<String>| value.as_deref().map(one_line).unwrap_or_default();
+    let text = |value: &Option<String>| value.as_deref().map_or_default(one_line);
     let flag = |value: bool| if value { "1".to_owned() } else { String::new() };
     vec![
         ("PATH", PATH.to_owned()),
@@ -112,7 +112,7 @@ pub(super) fn environment(event: HookEvent, facts: &HookContext) -> Vec<(&'stati
         ("BOSS_CLUSTER", one_line(cluster)),
         ("BOSS_NODE", one_line(node)),
         ("BOSS_STATE", state.as_str().to_owned()),
-        ("BOSS_EPOCH", epoch.map(|epoch| epoch.to_string()).unwrap_or_default()),
+        ("BOSS_EPOCH", epoch.map_or_default(|epoch| epoch.to_string())),
         ("BOSS_TERM", term.to_string()),
         ("BOSS_CURRENT", text(current)),
         ("BOSS_CURRENT_ADDRESS", text(current_address)),
@@ -123,7 +123,7 @@ pub(super) fn environment(event: HookEvent, facts: &HookContext) -> Vec<(&'stati
         ("BOSS_DEADLINE_MS", deadline_ms.to_string()),
         ("BOSS_PRIORITY", priority.to_string()),
         ("BOSS_ROLE", text(role)),
-        ("BOSS_ROLE_EPOCH", role_epoch.map(|epoch| epoch.to_string()).unwrap_or_default()),
+        ("BOSS_ROLE_EPOCH", role_epoch.map_or_default(|epoch| epoch.to_string())),
         ("BOSS_MEMBERS", one_line(&members.join(" "))),
         ("BOSS_PRESENCE", one_line(&presence.join(" "))),
         ("BOSS_MESSAGE", text(message)),

@@ -124,6 +124,7 @@ fn configurations(tls: &Path) -> anyhow::Result<(ServerConfig, ClientConfig)> {
     let mut roots = RootCertStore::empty();
     roots.add(certificate("ca.crt")?)?;
     let roots = Arc::new(roots);
+    #[expect(deprecated, reason = "ring is the only crypto provider")]
     let provider = Arc::new(rustls::crypto::ring::default_provider());
     let versions = &[&rustls::version::TLS13];
     let verifier =

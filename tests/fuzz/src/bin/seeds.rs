@@ -100,7 +100,7 @@ fn wires() -> Vec<Vec<u8>> {
         canonical: "cluster.name = web\nmember.beta.kind = witness\n".to_owned(),
         extensions: vec![(1, vec![2])],
     };
-    inputs.push(tagged(3, postcard::to_stdvec(&hello).expect("plain data")));
+    inputs.push(tagged(3, postcard::to_vec(&hello).expect("plain data")));
     let (node, reason) = ("alpha".to_owned(), "disk".to_owned());
     for command in [
         ClusterCommand::Drain {
@@ -118,17 +118,17 @@ fn wires() -> Vec<Vec<u8>> {
         ClusterCommand::Confirm { node },
     ] {
         let order = ForwardedOrder { id: 1, command, uid: 0 };
-        inputs.push(tagged(4, postcard::to_stdvec(&order).expect("plain data")));
+        inputs.push(tagged(4, postcard::to_vec(&order).expect("plain data")));
     }
     for result in [Ok(Done::default()), Err(Refusal::new(RefusalKind::NotBoss, "none"))] {
         let report = CommandReport::new(1, result);
-        inputs.push(tagged(5, postcard::to_stdvec(&report).expect("plain data")));
+        inputs.push(tagged(5, postcard::to_vec(&report).expect("plain data")));
     }
     let preview = include_str!("../../../../control/tests/preview.json");
     let preview = serde_json::from_str(preview).expect("the golden document");
     for result in [Ok(preview), Err(Refusal::new(RefusalKind::NoQuorum, "none"))] {
         let foreseen = Foreseen::new(1, result);
-        inputs.push(tagged(u8::MAX, postcard::to_stdvec(&foreseen).expect("plain data")));
+        inputs.push(tagged(u8::MAX, postcard::to_vec(&foreseen).expect("plain data")));
     }
     inputs
 }

@@ -174,7 +174,7 @@ impl Oracle {
         let bound = state.members.find(&hosts[off].name);
         if let Some(life) = bound.and_then(|member| member.incarnation) {
             let claimed = state.claim.held_by(&hosts[off].name, life);
-            let led = claimed.map(|held| Term(held.epoch.0)).unwrap_or_default();
+            let led = claimed.map_or_default(|held| Term(held.epoch.0));
             self.promises.confirmed(host, (off, life), led, at);
         }
     }

@@ -45,7 +45,7 @@ impl Connection {
         };
         let snapshot = &picture.snapshot;
         let me = snapshot.state.members.find(&snapshot.me);
-        let address = me.map(|me| me.address.to_string()).unwrap_or_default();
+        let address = me.map_or_default(|me| me.address.to_string());
         let created = CreatedToken { authority_id, until_s, address };
         Ok(serde_json::to_value(created).expect("plain text is JSON"))
     }

@@ -23,7 +23,7 @@ pub(super) fn cause(history: &History, index: usize) -> String {
             let was_stopped = was_stopped(history, previous, entry);
             let stopped = was_stopped.then_some("bossd was stopped there");
             let why = entry.failed_check.as_deref().or(stopped);
-            let because = why.map(|why| format!(", because {why}")).unwrap_or_default();
+            let because = why.map_or_default(|why| format!(", because {why}"));
             format!("handover from {previous}{because}")
         }
         ("elected", Some(previous)) => {

@@ -52,7 +52,7 @@ impl Following {
         let shown = self.lock().clone();
         let to = shown.to.join(" and ");
         let trouble = shown.trouble.filter(|_| shown.to.len() == 1);
-        let only = trouble.map(|why| format!(", but not to {why}")).unwrap_or_default();
+        let only = trouble.map_or_default(|why| format!(", but not to {why}"));
         (!to.is_empty()).then(|| {
             format!("this server is not a member: as an observer, it is attached to {to}{only}")
         })

@@ -212,7 +212,7 @@ mod anyone {
 }
 
 fn server() -> KeyPair {
-    KeyPair::generate().expect("a key")
+    authority::new_key().expect("a key")
 }
 
 #[tokio::test]

@@ -31,9 +31,9 @@ impl ExplainedNode<'_> {
             ));
         }
         let change = history.members.iter().find(|it| it.member == name && it.event == ROLE);
-        let since = change.map(|it| format!(" since {}", utc(it.at_s))).unwrap_or_default();
+        let since = change.map_or_default(|it| format!(" since {}", utc(it.at_s)));
         let rule = roles.iter().find(|role| role.name == own.name);
-        let why = rule.map(|role| format!(", because {}", self.share(role))).unwrap_or_default();
+        let why = rule.map_or_default(|role| format!(", because {}", self.share(role)));
         Some(format!("{name} has the role {}, epoch {}{since}{why}", own.name, own.epoch))
     }
 

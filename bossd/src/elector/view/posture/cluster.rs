@@ -233,5 +233,5 @@ pub(super) fn out_of_service(status: &Status, member: &Member, found: &mut Reaso
 }
 
 fn in_brackets(reason: Option<&String>) -> String {
-    reason.map(|reason| format!(" ({reason})")).unwrap_or_default()
+    reason.map_or_default(|reason| format!(" ({reason})"))
 }

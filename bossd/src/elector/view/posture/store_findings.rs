@@ -28,9 +28,8 @@ pub(super) fn unusable(status: &Status) -> Option<(Level, String)> {
     }
     let trouble = store.trouble.as_ref()?;
     let effect = other_server(status)
-        .map(|other| format!("; if {other} is lost, {node} cannot be boss"))
-        .unwrap_or_default();
-    let since = store.failing_since_s.map(|at| format!("since {}, ", utc(at))).unwrap_or_default();
+        .map_or_default(|other| format!("; if {other} is lost, {node} cannot be boss"));
+    let since = store.failing_since_s.map_or_default(|at| format!("since {}, ", utc(at)));
     Some((Degraded, format!("{}{since}{trouble}{effect}", cannot_use(node, tie))))
 }
 

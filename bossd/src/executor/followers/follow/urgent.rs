@@ -253,7 +253,7 @@ impl<'s> UrgentStop<'s> {
             FileSearch::Failed(why) => Some(why.clone()),
             _ => problem,
         };
-        let problem = problem.map(|why| format!(" ({why})")).unwrap_or_default();
+        let problem = problem.map_or_default(|why| format!(" ({why})"));
         let target = self.stop.target;
         format!("the state of the units is unknown{problem}: see `systemctl status {target}`")
     }

@@ -258,7 +258,7 @@ impl Schedule {
     }
 
     pub(super) fn left(&self) -> &[i32] {
-        self.present.as_ref().map(|run| run.left.as_slice()).unwrap_or_default()
+        self.present.as_ref().map_or_default(|run| run.left.as_slice())
     }
 
     /// Returns the processes that have survived the end of these tasks; `None` while the end is under

@@ -68,7 +68,7 @@ impl Record {
             let answer = answer.ok().filter(|answer| answer.status == 200);
             let is_up = if answer.is_some() { "1" } else { "0" };
             samples.insert(series("up", server, "}"), is_up.to_owned());
-            let text = answer.map(|answer| answer.body).unwrap_or_default();
+            let text = answer.map_or_default(|answer| answer.body);
             for line in text.lines().filter(|line| !line.starts_with('#')) {
                 let (of, value) = line.rsplit_once(' ').expect("a sample");
                 let (metric, labels) = of.split_once('{').unwrap_or((of, "}"));

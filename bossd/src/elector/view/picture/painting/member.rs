@@ -34,7 +34,7 @@ impl Background {
         let checks: Vec<Check> = if is_me {
             self.checks.iter().map(shortened).collect()
         } else {
-            health.map(|health| health.checks.clone()).unwrap_or_default()
+            health.map_or_default(|health| health.checks.clone())
         };
         let weight = checks.iter().map(Check::adds).fold(0, i16::saturating_add);
         let promote_failed = health.and_then(|health| health.promote_failed.as_ref());
