@@ -104,12 +104,15 @@ pub(in crate::executor) async fn kill_found(
             // An error means that it has ended.
             let _ = kill(Pid::from_raw(*pid), Signal::SIGKILL);
         }
+        // The first search can be slow, and a process can leave `exec` late. The time counts from the kill.
+        if kills == 0 {
+            begun = clock::now();
+        }
         let is_over = kills >= LEAST_WALKS && begun.elapsed(clock::now()) >= KILL_WITHIN;
         if !must_repeat && (having.is_empty() || is_over) {
             return having;
         }
-        // A process that leaves `exec` late gets the whole time.
-        (begun, kills) = if having.is_empty() { (clock::now(), 0) } else { (begun, kills + 1) };
+        kills = if having.is_empty() { 0 } else { kills + 1 };
         pause(BETWEEN_WALKS).await;
     }
 }

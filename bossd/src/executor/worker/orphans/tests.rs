@@ -45,3 +45,18 @@ fn a_process_that_stays_inside_exec_counts_until_it_turns_out_to_be_harmless_or_
         }
     });
 }
+
+#[tokio::test]
+async fn a_slow_first_search_takes_no_time_from_the_processes_that_it_kills() {
+    let mut killed = None;
+    let search = async || {
+        if killed.is_none() {
+            pause(KILL_WITHIN).await;
+            killed = Some(clock::now());
+        }
+        // No process has this id.
+        ProcessesFound { having: vec![i32::MAX], must_repeat: false }
+    };
+    assert_eq!(kill_found(search).await, [i32::MAX]);
+    assert!(killed.expect("it has searched").elapsed(clock::now()) >= KILL_WITHIN);
+}
