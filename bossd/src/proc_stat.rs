@@ -69,6 +69,11 @@ impl ProcStat {
         self.has_flag(PF_EXITING)
     }
 
+    /// Returns whether it still runs the program of its parent.
+    pub(crate) fn is_only_forked(&self) -> bool {
+        self.has_flag(PF_FORKNOEXEC)
+    }
+
     pub(crate) fn is_of_kernel(&self) -> bool {
         self.has_flag(PF_KTHREAD)
     }
@@ -110,6 +115,7 @@ impl ProcStat {
 
 // From the kernel's `linux/sched.h`.
 const PF_EXITING: u64 = 4;
+const PF_FORKNOEXEC: u64 = 0x40;
 const PF_KTHREAD: u64 = 0x0020_0000;
 
 #[cfg(test)]
@@ -124,8 +130,16 @@ mod tests {
         assert_eq!(own.parent(), Some(getppid().as_raw()));
         assert_eq!(own.group(), Some(getpgrp().as_raw()));
         assert!(!own.has_ended() && !own.is_exiting() && !own.is_of_kernel(), "{own:?}");
+        assert!(!own.is_only_forked(), "{own:?}");
         assert!(own.began().is_some_and(|ticks| ticks > 0), "{own:?}");
         assert!(ProcStat::read("/proc/thread-self/stat").is_runnable());
+    }
+
+    #[test]
+    fn a_subshell_is_only_forked() {
+        let script = "(read -r stat </proc/self/stat; echo \"$stat\"); :";
+        let said = std::process::Command::new("/bin/sh").args(["-c", script]).output();
+        assert!(ProcStat::parse(&said.expect("a shell").stdout).is_only_forked());
     }
 
     #[test]

@@ -41,6 +41,8 @@ pub(super) struct Environs {
     question: Arc<EnvironQuestion>,
     held: Vec<i32>,
     loading: Loading,
+    /// See [`Self::unsettled`].
+    unsettled: Vec<i32>,
     /// Among orphans: the processes of the last search that had the variable or were ending.
     met: Option<BTreeSet<i32>>,
     gave_up: bool,
@@ -94,6 +96,7 @@ impl Environs {
             question: Arc::new(question),
             held: Vec::new(),
             loading: Loading::default(),
+            unsettled: Vec::new(),
             met: None,
             gave_up: false,
             delays_left: MOST_DELAYS,
@@ -146,6 +149,8 @@ impl Environs {
             }
             self.gave_up |= self.held.len() >= MOST_HELD && !pids.is_empty();
         }
+        let unknown = in_exec.iter().map(|process| &process.pid).chain(&ending);
+        self.unsettled = having.iter().chain(unknown).copied().collect();
         let mut must_repeat = self.loading.see(clock::now(), &having, &in_exec);
         if let Some(before) = &mut self.met {
             let met = ending.into_iter().chain(having.iter().copied()).collect::<BTreeSet<_>>();
@@ -153,6 +158,12 @@ impl Environs {
             *before = met;
         }
         ProcessesFound { having, must_repeat }
+    }
+
+    /// Returns the processes of the last search that had the variable, or showed no environment because they
+    /// were inside `exec` or ending. The next search needs only these and new ones.
+    pub(super) fn unsettled(&self) -> &[i32] {
+        &self.unsettled
     }
 
     /// Returns whether processes remain unread because too many were skipped.

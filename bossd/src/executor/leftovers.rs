@@ -1,9 +1,10 @@
 //! Ends what the hooks of a dead executor are still doing. Its children have another parent, so
 //! they are found by the run directory in their environment, which is unique to an instance. Hooks
-//! that run as units are found by the units' names. Neither needs systemd. The [`RunningHook`] and tasks
+//! that run as units are found by the units' names. Neither needs an answer from systemd. The [`RunningHook`] and tasks
 //! must be ended with their [`kin`] before the demote, because they would act afterwards. (A hook that has
 //! not started yet never does, because its gate is not opened any more.)
 
+mod suspects;
 mod unit;
 
 use std::collections::BTreeSet;
@@ -14,23 +15,22 @@ use election::Span;
 use nix::unistd::{Pid, getpgid, getsid};
 use tracing::{error, warn};
 
+use self::suspects::Suspects;
 pub(super) use self::unit::end_unit;
 use super::environs::{Environs, ProcessesFound};
-use super::listings::Listings;
 use super::runner::cgroup::{self, ManagerGroups};
+use super::runner::choice::host_has_systemd;
 use super::runner::running_hook::RunningHook;
 use super::runner::survivors::Survivors;
 use super::runner::tree::kin;
 use super::runner::tree::orphans::TasksOf;
 use super::runner::unit_name;
 use super::stamp::{Origin, Stamp};
-use super::stand_in;
 use super::worker::OF_ROLE;
 use super::worker::orphans::{await_unread, kill_found};
 use crate::clock;
 use crate::hooks::plan::{EVENT, HookEvent, RUN_DIRECTORY};
 use crate::journal;
-use crate::proc_stat::ProcStat;
 
 /// Which processes to end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -109,8 +109,10 @@ pub(super) async fn end_tasks_of_role(
     has_tasks: bool,
 ) -> Leftovers {
     let mut environs = search(OF_ROLE, run_directory, has_tasks.then_some(TasksOf::Role));
+    let mut suspects = Suspects::default();
     let with_kin = async || {
-        let mut found = environs.search_lists(suspects()).await;
+        let lists = suspects.lists(environs.unsettled());
+        let mut found = environs.search_lists(lists).await;
         found.having.extend(kin::kill(&found.having));
         found
     };
@@ -150,7 +152,7 @@ pub(super) async fn end_role_hooks(run_directory: &Path) -> Vec<i32> {
         let pid = Pid::from_raw(*pid);
         getpgid(Some(pid)) == Ok(pid) && getsid(Some(pid)) != Ok(pid)
     };
-    let mut found: Vec<_> = suspects().flatten().filter(may_be_hook).collect();
+    let mut found: Vec<_> = Suspects::default().lists(&[]).flatten().filter(may_be_hook).collect();
     let of_roles = Environs::of(EVENT, HookEvent::Role.as_str());
     for search in [of_roles, Environs::of_instance(RUN_DIRECTORY, run_directory)] {
         found = having(search.in_a_hurry(), found).await;
@@ -180,13 +182,15 @@ async fn end_found(
     // After an orderly stop, the record of a hook that has left a replica may not have been removed.
     let find = if scope == LeftoverScope::All { RunningHook::group } else { RunningHook::process };
     let mut running = RunningHook::recorded(run_directory).and_then(find);
+    let (mut suspects, groups) =
+        (Suspects::default(), host_has_systemd().then(ManagerGroups::here));
+    let is_of_hook = |unit: &str| unit_name::is_of(run_directory, unit);
     let search = async || {
         // First, because the searches take time, and the kill of a parent hides its children.
         let mut killed = kin::kill(running.take().as_slice());
-        let groups = ManagerGroups::here();
-        let is_of_unit = |pid: i32| groups.is_in(pid, |unit| unit_name::is_of(run_directory, unit));
-        let others = suspects().map(|mut pids| {
-            let of_units: Vec<_> = pids.extract_if(.., |pid| is_of_unit(*pid)).collect();
+        let others = suspects.lists(environs.unsettled()).map(|mut pids| {
+            let of_units = groups.as_ref().map_or_default(|it| it.among(&pids, is_of_hook));
+            pids.retain(|pid| !of_units.contains(pid));
             killed.extend(kin::kill(&of_units).into_iter().chain(of_units));
             if scope == LeftoverScope::All { pids } else { Vec::new() }
         });
@@ -234,23 +238,6 @@ async fn end_all(mut search: impl AsyncFnMut() -> ProcessesFound, tell: fn(&[i32
 
 fn tell_of_kill(left: &[i32]) {
     warn!("hooks of the last run are still running: killing processes {left:?}");
-}
-
-/// Returns [`Listings`] of the processes that may belong to a hook. There may be thousands of processes, and a full
-/// check of one takes five times as long as this one.
-fn suspects() -> impl Iterator<Item = Vec<i32>> {
-    let since = stand_in::since();
-    let is_suspect = move |pid: &i32| {
-        pid.cast_unsigned() != std::process::id() && may_be_of_hook(&ProcStat::of(*pid), since)
-    };
-    Listings::default().map(move |pids| pids.into_iter().filter(is_suspect).collect())
-}
-
-/// Decides by /proc/PID/stat: kernel threads run no program, and processes that started before
-/// `since` are older than the first hook. A process without this information may belong to a hook.
-fn may_be_of_hook(stat: &ProcStat, since: Option<u64>) -> bool {
-    let is_older = stat.began().zip(since).is_some_and(|(began, since)| began < since);
-    !stat.is_of_kernel() && !is_older
 }
 
 const BETWEEN_SEARCHES: Span = Span::from_millis(1);

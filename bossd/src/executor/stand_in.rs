@@ -3,6 +3,7 @@
 //! and needs no service manager, no bus and no elector. The service manager runs a clean-up after
 //! it, which does the same if the stand-in has died as well.
 
+mod executor_start;
 mod fence_end;
 
 use std::io;
@@ -24,6 +25,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::oneshot;
 use tracing::warn;
 
+pub(super) use self::executor_start::ExecutorStart;
 use self::fence_end::{FenceEnd, never_wait};
 use super::Effects;
 use super::clean_up::AfterFailure;
@@ -183,7 +185,7 @@ pub fn run(records: &Path, config: &Path, effects: Effects) -> u8 {
     // older.
     if let Some(began) = ProcStat::of(getppid().as_raw()).began() {
         // This is the only place that sets it.
-        let _ = SINCE.set(began);
+        let _ = START.set(ExecutorStart::at(began));
     }
     if let Some(told) = wait_for_the_end(&io::stdin()) {
         // This is the only place that sets it.
@@ -214,10 +216,9 @@ fn is_awaited(file: &Path) -> bool {
     !systemd::is_unit() && remembered::configuration(file).is_ok_and(serves)
 }
 
-/// In a stand-in, returns when its executor started, in ticks since the boot. Older processes are
-/// not hooks of that executor.
-pub(super) fn since() -> Option<u64> {
-    SINCE.get().copied()
+/// In a stand-in, returns when its executor started.
+pub(super) fn executor_start() -> Option<&'static ExecutorStart> {
+    START.get()
 }
 
 /// In a stand-in, returns when the fence window of `epoch` ends, if the executor had begun its urgent demote.
@@ -269,7 +270,7 @@ async fn end_of(pipe: &impl AsFd, told: &mut Option<FenceEnd>) {
 }
 
 static TOLD: OnceLock<FenceEnd> = OnceLock::new();
-static SINCE: OnceLock<u64> = OnceLock::new();
+static START: OnceLock<ExecutorStart> = OnceLock::new();
 /// The hidden option of bossd.
 pub(super) const OPTION: &str = "--stand-in";
 /// The pause before the next stand-in, and before the next demote, so that one that fails at once is

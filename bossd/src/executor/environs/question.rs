@@ -1,6 +1,7 @@
 //! Reads one process for a search, and tells whether it is a wanted one.
 
-use std::fs;
+use std::fs::{self, File};
+use std::io::{self, Read};
 use std::path::PathBuf;
 
 use nix::errno::Errno;
@@ -12,7 +13,7 @@ use crate::executor::runner::cgroup::is_where_we_are;
 use crate::executor::runner::tree::orphans::TasksOf;
 use crate::executor::stamp::Stamp;
 use crate::executor::{lock, worker};
-use crate::proc_stat::{ProcStat, read_whole};
+use crate::proc_stat::ProcStat;
 
 #[derive(Debug, Clone)]
 pub(super) struct EnvironQuestion {
@@ -46,7 +47,7 @@ enum Stage {
 impl EnvironQuestion {
     /// Returns `None` for a process that is known to be none of the wanted ones. This may wait for the kernel.
     pub(super) fn ask_about(&self, pid: i32) -> Option<EnvironAnswer> {
-        let environment = read_whole(self.path(pid, "environ"));
+        let environment = self.environment(pid);
         let is_read = environment.is_ok();
         let environment = environment.unwrap_or_default();
         if self.is_in(&environment) {
@@ -73,6 +74,17 @@ impl EnvironQuestion {
         }
     }
 
+    /// Reads a usual environment in one piece.
+    fn environment(&self, pid: i32) -> io::Result<Vec<u8>> {
+        let (mut file, mut piece) = (File::open(self.path(pid, "environ"))?, [0; PIECE]);
+        let size = file.read(&mut piece)?;
+        let mut environment = piece[..size].to_vec();
+        if size == PIECE {
+            file.read_to_end(&mut environment)?;
+        }
+        Ok(environment)
+    }
+
     fn is_in(&self, environment: &[u8]) -> bool {
         environment.split(|byte| *byte == 0).any(|variable| {
             if self.is_start { variable.starts_with(&self.wanted) } else { variable == self.wanted }
@@ -81,6 +93,10 @@ impl EnvironQuestion {
 
     /// `is_new`: the process has shown neither an environment nor a command.
     fn stage(&self, pid: i32, environment: &[u8], is_new: bool) -> Stage {
+        // During one read, the kernel keeps the memory of a process that ends or replaces its program.
+        if environment.len() < PIECE && environment.ends_with(&[0]) {
+            return Stage::Runs;
+        }
         let stat = ProcStat::read(self.path(pid, "stat"));
         let is_partial = is_new || !stat.has_ended() && !stat.confirms(environment);
         // Processes that have ended and kernel threads have no program either.
@@ -105,6 +121,10 @@ impl EnvironQuestion {
         let names_other = |variable| whose.is_some_and(|whose| whose.exclude(variable));
         // A worker whose executor has ended kills its programs, and misses none of them.
         let is_worker = || {
+            // Until its `exec`, a child looks like the worker. In this order, an `exec` in between does no harm.
+            if ProcStat::read(self.path(pid, "stat")).is_only_forked() {
+                return false;
+            }
             let words = fs::read(self.path(pid, "cmdline")).unwrap_or_default();
             words.split(|byte| *byte == 0).skip(1).eq([worker::OPTION.as_bytes(), b""])
         };
@@ -115,3 +135,6 @@ impl EnvironQuestion {
         self.proc.join(pid.to_string()).join(what)
     }
 }
+
+/// The size of the first read of an environment.
+pub(super) const PIECE: usize = 16 * 1024;

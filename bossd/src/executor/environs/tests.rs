@@ -7,6 +7,7 @@ use nix::sys::stat::Mode;
 use nix::unistd::mkfifo;
 use tempfile::TempDir;
 
+use super::question::PIECE;
 use super::*;
 use crate::executor::stamp::{self, Origin};
 use crate::testing::alone;
@@ -63,15 +64,30 @@ async fn a_process_with_a_program_and_no_environment_is_still_loading() {
 #[tokio::test]
 async fn a_process_that_replaces_its_program_during_the_search_is_still_loading() {
     // Only the beginning of the old environment was read, and the new program is there already.
-    let proc = with(&[(1, "PATH=/bin ")]);
+    let proc = with(&[(1, &" ".repeat(PIECE))]);
     fs::write(proc.path().join("1/cmdline"), "sleep").expect("written");
     std::os::unix::fs::symlink("/bin/sh", proc.path().join("1/exe")).expect("a link");
-    for (code, end, loading) in [(4096, 129, true), (0, 110, true), (4096, 110, false)] {
+    for (code, unread, loading) in [(4096, 19, true), (0, 0, true), (4096, 0, false)] {
+        let end = 100 + PIECE + unread;
         let stat = format!("1 (sh) S {}{code} {}100 {end} 0", "0 ".repeat(22), "0 ".repeat(23));
         fs::write(proc.path().join("1/stat"), stat).expect("written");
         let mut environs = Environs::new(proc.path(), "BOSS_RUN", Path::new(RUN));
         assert_eq!(environs.search(vec![1]).await.must_repeat, loading, "{code} {end}");
     }
+}
+
+#[tokio::test]
+async fn only_a_process_with_a_whole_environment_without_the_variable_is_settled() {
+    let proc = with(&[(1, "PATH=/bin "), (2, "BOSS_RUN=/run/boss "), (3, ""), (4, ""), (5, "PAT")]);
+    // Process 1 needs no other file. Process 3 is ending.
+    for pid in [1, 4, 5] {
+        let own = proc.path().join(pid.to_string());
+        fs::write(own.join("stat"), "1 (sh) S").expect("written");
+        std::os::unix::fs::symlink("/bin/sh", own.join("exe")).expect("a link");
+    }
+    let mut environs = Environs::new(proc.path(), "BOSS_RUN", Path::new(RUN));
+    environs.search(vec![1, 2, 3, 4, 5]).await;
+    assert_eq!(environs.unsettled(), [2, 4, 5, 3]);
 }
 
 #[tokio::test]
@@ -118,10 +134,12 @@ fn a_stamped_process_counts_unless_it_is_known_to_be_no_such_task() {
     alone(|| {
         stamp::put(Origin::Worker, Path::new(RUN));
         let pid = std::process::id().cast_signed();
-        let is_found = |environment: &str, words: &str, (state, threads): (&str, u32)| {
+        let is_found = |environment: &str,
+                        words: &str,
+                        (state, flags, threads): (&str, u32, u32)| {
             let proc = with(&[(pid, environment)]);
             let own = proc.path().join(pid.to_string());
-            let stat = format!("1 (a) {state} {}{threads}", "0 ".repeat(16));
+            let stat = format!("1 (a) {state} 0 0 0 0 0 {flags} {}{threads}", "0 ".repeat(10));
             let sizes = format!(" {}9 {}0 {}", "0 ".repeat(5), "0 ".repeat(23), environment.len());
             fs::write(own.join("stat"), stat + &sizes).expect("written");
             fs::write(own.join("cmdline"), words.replace(' ', "\0")).expect("written");
@@ -131,13 +149,17 @@ fn a_stamped_process_counts_unless_it_is_known_to_be_no_such_task() {
         };
         // A title may overwrite only the beginning.
         for rest in ["", "title BOSS_WORKER=7", "BOSS_WHEN=boss BOSS_WORKER=7"] {
-            assert!(is_found(rest, "redis ", ("S", 1)), "{rest}");
+            assert!(is_found(rest, "redis ", ("S", 0, 1)), "{rest}");
         }
         for other in ["BOSS_CHECK=web", "BOSS_STORE=7-1", "BOSS_WHEN=always", "BOSS_WHEN=role:a"] {
-            assert!(!is_found(other, "redis ", ("S", 1)), "{other}");
+            assert!(!is_found(other, "redis ", ("S", 0, 1)), "{other}");
         }
-        assert!(!is_found("", "bossd --worker ", ("S", 1)));
-        assert!(is_found("", "", ("Z", 2)), "only its main thread has ended");
-        assert!(!is_found("", "", ("Z", 1)));
+        assert!(!is_found("", "bossd --worker ", ("S", 0, 1)));
+        assert!(
+            is_found("", "bossd --worker ", ("D", 0x40, 1)),
+            "its child is about to start a task"
+        );
+        assert!(is_found("", "", ("Z", 0, 2)), "only its main thread has ended");
+        assert!(!is_found("", "", ("Z", 0, 1)));
     });
 }

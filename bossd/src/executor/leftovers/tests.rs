@@ -1,4 +1,4 @@
-//! Tests the search with real processes, and the parsers with what the kernel shows.
+//! Tests the search with real processes.
 
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
@@ -80,19 +80,6 @@ async fn only_the_tasks_of_a_role_are_ended_with_it() {
 }
 
 #[test]
-fn threads_of_the_kernel_and_what_is_older_than_the_first_hook_are_left_out() {
-    let stat = |flags: u64, began: u64| {
-        let stat = format!("7 (a ) b) S 1 7 7 0 -1 {flags} 0 0 0 0 0 0 0 0 20 0 1 0 {began} 0 0");
-        ProcStat::parse(stat.as_bytes())
-    };
-    assert!(may_be_of_hook(&stat(0x0040_0000, 500), None));
-    assert!(!may_be_of_hook(&stat(0x0020_8040, 500), None));
-    assert!(may_be_of_hook(&stat(0, 500), Some(500)));
-    assert!(!may_be_of_hook(&stat(0, 499), Some(500)));
-    assert!(may_be_of_hook(&ProcStat::parse(b""), Some(500)), "it is gone, or shows nothing");
-}
-
-#[test]
 fn a_program_of_the_worker_without_its_environment_is_ended_only_if_the_boss_has_tasks() {
     alone(|| {
         let directory = tempfile::tempdir().expect("a directory");
@@ -140,7 +127,8 @@ async fn a_daemon_that_detaches_itself_between_the_listing_and_its_turn_is_found
     let directory = tempfile::tempdir().expect("a directory");
     // As a daemon that forks three times. Each copy is a child of this process, which can wait for its end.
     let (mut daemon, mut detaches) = (sleeper(directory.path()), 0..3);
-    let lists = suspects().inspect(|_| {
+    let mut suspects = Suspects::default();
+    let lists = suspects.lists(&[]).inspect(|_| {
         if detaches.next().is_some() {
             let mut parent = mem::replace(&mut daemon, sleeper(directory.path()));
             parent.kill().expect("our child");

@@ -23,7 +23,7 @@ pub struct ManagerGroups {
     mounts: PathBuf,
     /// The content of /proc/1/cgroup.
     of_manager: String,
-    /// Only a search for all members needs them.
+    /// Only a search among many processes needs them.
     directories: OnceLock<Option<Directories>>,
 }
 
@@ -47,9 +47,8 @@ impl ManagerGroups {
         let among = |pids: Vec<i32>| -> Vec<_> {
             pids.into_iter().filter_map(|pid| Some((pid, self.unit_of(pid, &wanted)?))).collect()
         };
-        let find = || Directories::find(&self.mounts, &self.of_manager);
-        let (directories, begun) = (self.directories.get_or_init(find), Instant::now());
-        while let Some(Ok(listed)) = directories.as_ref().map(|all| all.list(&wanted)) {
+        let (directories, begun) = (self.directories(), Instant::now());
+        while let Some(Ok(listed)) = directories.map(|all| all.list(&wanted)) {
             let members = among(Vec::from_iter(listed.pids));
             if !members.is_empty() || !listed.is_populated {
                 return members;
@@ -63,9 +62,23 @@ impl ManagerGroups {
         among(ids_in(&self.proc).collect())
     }
 
-    /// Returns whether a process is in a unit whose name is `wanted`; false if it has ended.
-    pub fn is_in(&self, pid: i32, wanted: impl Fn(&str) -> bool) -> bool {
-        self.unit_of(pid, wanted).is_some()
+    /// Returns those of these processes that are in a unit whose name is `wanted`. Those that are ending may
+    /// be left out, but only if there are others.
+    pub fn among(&self, pids: &[i32], wanted: impl Fn(&str) -> bool) -> Vec<i32> {
+        let directories = (pids.len() > FEW).then(|| self.directories()).flatten();
+        let is_member = |pid: &i32| self.unit_of(*pid, &wanted).is_some();
+        if let Some(Ok(listed)) = directories.map(|all| all.list(&wanted)) {
+            let members = pids.iter().copied().filter(|pid| listed.pids.contains(pid));
+            let members: Vec<_> = members.filter(is_member).collect();
+            if !members.is_empty() || !listed.is_populated {
+                return members;
+            }
+        }
+        pids.iter().copied().filter(is_member).collect()
+    }
+
+    fn directories(&self) -> Option<&Directories> {
+        self.directories.get_or_init(|| Directories::find(&self.mounts, &self.of_manager)).as_ref()
     }
 
     fn unit_of(&self, pid: i32, wanted: impl Fn(&str) -> bool) -> Option<String> {
@@ -141,6 +154,8 @@ fn root_of(path: &str) -> &str {
     path.strip_suffix("/init.scope").unwrap_or(path).trim_end_matches('/')
 }
 
+/// A look at this many processes takes about as long as one at the directories.
+const FEW: usize = 100;
 /// Most processes end much faster.
 const TO_END: Duration = Duration::from_millis(10);
 const BETWEEN_LOOKS: Duration = Duration::from_millis(1);
@@ -211,6 +226,9 @@ mod tests {
             let mut found: Vec<_> = found.into_iter().map(|(pid, _)| pid).collect();
             found.sort_unstable();
             assert_eq!(found, wanted);
+            let is_wanted = |name: &str| name == "a.service";
+            assert_eq!(groups.among(&Vec::from_iter(1..999), is_wanted), wanted);
+            assert_eq!(groups.among(&[1, 8], is_wanted), [8], "a few are checked one by one");
         }
     }
 

@@ -28,11 +28,16 @@ impl Circumstances {
     pub fn now(profile: Profile) -> Self {
         Self {
             root: Uid::effective().is_root(),
-            host: std::path::Path::new("/run/systemd/system").is_dir(),
+            host: host_has_systemd(),
             unit: groups::is_in_own_unit(),
             fast: profile == Profile::Fast,
         }
     }
+}
+
+/// Returns whether systemd is the service manager of this host. Only then can a hook run as a unit.
+pub fn host_has_systemd() -> bool {
+    std::path::Path::new("/run/systemd/system").is_dir()
 }
 
 /// Returns whether background processes end with their hook, if hooks are children of the executor.
