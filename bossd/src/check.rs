@@ -90,7 +90,13 @@ pub fn run(path: &Path, how: &Checking) -> u8 {
     }
     if let Some(processes) = processes.filter(|_| config.may_be_boss()) {
         let fence = config.cluster.state.timing.fence;
-        wrong.extend(HooksConfig::check_processes(fence, processes).err());
+        match HooksConfig::check_processes(fence, processes) {
+            Ok(()) => {}
+            Err(too_many) if too_many.is_error => wrong.push(too_many.to_string()),
+            Err(too_many) => {
+                let _ = writeln!(text, "\nwarning\n  {too_many}");
+            }
+        }
     }
     text.insert_str(0, &verdict(&config.files, other.as_deref(), wrong.is_empty()));
     // A write error means that a pager was closed.

@@ -8,12 +8,25 @@ use super::problems::{Location, Problems};
 use super::values::Mistake;
 use super::{HooksConfig, OnFenceFailure};
 
+/// A fence window that is too short for the processes of a host.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error(
+    "the fence window of {fence} is too short for the {processes} processes on this server: if the \
+     main process of bossd freezes, its stand-in may need {} to start, and the job may still be active \
+     when the next boss starts. Set [timing] fence-window to at least {enough}",
+    HooksConfig::stand_in(*processes)
+)]
+pub struct TooManyProcesses {
+    fence: Span,
+    processes: u64,
+    enough: Span,
+    /// `--check` fails. Otherwise it only warns.
+    pub is_error: bool,
+}
+
 impl HooksConfig {
     /// The time from the end of a main process to the first demote hook that its stand-in starts,
-    /// on a host with this many processes: it first looks for processes of earlier hooks. Measured:
-    /// 2 to 8 ms with a hundred processes on a busy machine, and 10 us for each further process.
-    /// One that is younger than bossd takes about 75 us, which this leaves out: `--check` cannot
-    /// know their number, and would refuse files that it has always accepted.
+    /// on a host with this many processes: it first looks for processes of earlier hooks.
     pub fn stand_in(processes: u64) -> Span {
         STAND_IN.plus(STAND_IN_PER_PROCESS.times(processes))
     }
@@ -67,23 +80,18 @@ impl HooksConfig {
     }
 
     /// Checks that the fence window `fence` leaves the hooks some time after a freeze on a host with
-    /// this many processes. The number changes at any time, so a running node only logs the error.
-    pub fn check_processes(fence: Span, processes: u64) -> Result<(), String> {
-        let is_enough = |fence| Self::budget_after_freeze(fence, processes) >= LEAST_FOR_HOOKS;
-        if is_enough(fence) {
+    /// this many processes. The number changes at any time, so a running node only logs the result.
+    pub fn check_processes(fence: Span, processes: u64) -> Result<(), TooManyProcesses> {
+        let is_enough = |fence, count| Self::budget_after_freeze(fence, count) >= LEAST_FOR_HOOKS;
+        if is_enough(fence, processes) {
             return Ok(());
         }
         let mut enough = fence;
-        while !is_enough(enough) {
+        while !is_enough(enough, processes) {
             enough = enough.plus(STEP);
         }
-        Err(format!(
-            "the fence window of {fence} is too short for the {processes} processes on this server: \
-             if the main process of bossd freezes, its stand-in needs {} to start, and the job may \
-             still be active when the next boss starts. Set [timing] fence-window to at least \
-             {enough}",
-            Self::stand_in(processes)
-        ))
+        let is_error = !is_enough(fence, processes / TOLERATED);
+        Err(TooManyProcesses { fence, processes, enough, is_error })
     }
 
     /// Checks that the fence window `fence`, on which the cluster has agreed, leaves the urgent
@@ -155,7 +163,12 @@ pub(super) fn check_fence_window(
 const SHORTEST_FENCE_WINDOW: Span = Span::from_millis(50);
 /// What the start of the stand-in takes in any case.
 const STAND_IN: Span = Span::from_millis(10);
-const STAND_IN_PER_PROCESS: Span = Span::from_micros(10);
+/// About twice the median on an idle host, which covers the slowest runs of `tests/run freezes`. See
+/// "Many processes on the host" in tests/bench/RESULTS.md.
+const STAND_IN_PER_PROCESS: Span = Span::from_micros(70);
+/// `--check` fails only with this many times too many processes. Scripts rely on it to accept the files
+/// that it has always accepted.
+const TOLERATED: u64 = 7;
 /// A script that runs one command needs this long.
 const LEAST_FOR_HOOKS: Span = Span::from_millis(5);
 /// Messages recommend a round number.
@@ -205,7 +218,7 @@ mod tests {
         let said = |timeout: &str| {
             let more = "[hooks]\non-fence-failure = \"stop-units\"\nescalation-timeout";
             let config = with_window(&format!("800ms\"\n{more} = \"{timeout}")).expect("valid");
-            let report = super::super::report::report(&config, Some(1_000));
+            let report = super::super::report::report(&config, Some(142));
             let line = report.lines().find(|line| line.contains("main process frozen"));
             line.and_then(|line| line.split_once("they get ")).expect("a line").1.to_owned()
         };
@@ -219,13 +232,18 @@ mod tests {
     #[test]
     fn many_processes_need_a_longer_fence_window() {
         let check = |ms, processes| {
-            HooksConfig::check_processes(Span::from_millis(ms), processes)
-                .map_err(|said| said.rsplit_once("at least ").expect("the remedy").1.to_owned())
+            HooksConfig::check_processes(Span::from_millis(ms), processes).map_err(|too_many| {
+                let said = too_many.to_string();
+                let remedy = said.rsplit_once("at least ").expect("the remedy").1;
+                format!("{}: {remedy}", if too_many.is_error { "error" } else { "warning" })
+            })
         };
-        assert_eq!(check(50, 1_000), Ok(()));
-        assert_eq!(check(50, 1_500), Err("60 ms".to_owned()));
-        assert_eq!(check(60, 1_500), Ok(()));
-        assert_eq!(check(800, 10_000), Ok(()));
+        assert_eq!(check(50, 142), Ok(()));
+        assert_eq!(check(50, 143), Err("warning: 60 ms".to_owned()));
+        assert_eq!(check(50, 1_000), Err("warning: 120 ms".to_owned()));
+        assert_eq!(check(50, 1_001), Err("error: 120 ms".to_owned()));
+        assert_eq!(check(120, 1_000), Ok(()));
+        assert_eq!(check(800, 8_000), Ok(()));
         // More than the kernel permits.
         assert!(check(50, 1 << 22).is_err());
     }

@@ -56,6 +56,7 @@ pub use clashes::Clashes;
 pub use credentials::use_credentials_of_unit;
 pub use discovery::DnsName;
 pub use error::{ConfigError, Place, Problem};
+pub use fence_window::TooManyProcesses;
 pub use file::place_of;
 pub use health::{CheckConfig, CheckKind};
 pub use keepalived::{InstanceOrGroup, KeepalivedConfig, KeepalivedSection};

@@ -55,7 +55,7 @@ what to expect, without the time of the promote hooks
                     hooks get 750 ms, then an alarm
   main process frozen    killed 200 ms after \
                     its lease ends; with 1000 processes on this server, its stand-in runs the \
-                    demote hooks 20 ms later, and they get 580 ms
+                    demote hooks 80 ms later, and they get 520 ms
   planned demote         30.0 s at most
 ";
     assert_eq!(report, expected);

@@ -3,7 +3,9 @@
 //!
 //! `tests/run freezes` repeats the first with fence windows from the shortest to ten seconds. It sets
 //! `BOSS_FREEZE_TIMING`, the lines of `[timing]`, `BOSS_FREEZES`, the number of bosses, and
-//! `BOSS_FREEZE_CLUSTERS`, the number of clusters that share them at the same time.
+//! `BOSS_FREEZE_CLUSTERS`, the number of clusters that share them at the same time. With
+//! `BOSS_FREEZE_CROWD`, that many other processes start after each boss, and the fence window is the one
+//! that `bossd --check` then asks for.
 
 use std::env;
 use std::fs;
@@ -14,7 +16,7 @@ use std::thread;
 use bossctl::playground::cluster::{Place, Plan};
 use control::interface::Resign;
 use control::model::{Alarm, Level, Phase};
-use harness::{Acting, Bed, Edge, Line, Seen, acting, boot_ns, until, until_closely};
+use harness::{Acting, Bed, Crowd, Edge, Line, Seen, acting, boot_ns, until, until_closely};
 use nix::sys::signal::{Signal, kill};
 
 use crate::remedies::free_address;
@@ -23,17 +25,21 @@ use crate::three;
 
 #[test]
 fn a_boss_that_is_cut_off_and_freezes_at_the_end_of_its_lease_has_demoted_before_the_next_acts() {
-    let timing = env::var("BOSS_FREEZE_TIMING").unwrap_or_else(|_| TIMING.to_owned());
     let number = |name: &str, usual: usize| {
         env::var(name).map_or(usual, |text| text.parse().unwrap_or_else(|_| panic!("{name}")))
     };
     let (bosses, clusters) = (number("BOSS_FREEZES", 3), number("BOSS_FREEZE_CLUSTERS", 1));
+    let crowd = number("BOSS_FREEZE_CROWD", 0);
+    let timing = match crowd {
+        0 => env::var("BOSS_FREEZE_TIMING").unwrap_or_else(|_| TIMING.to_owned()),
+        _ => timing_for(crowd),
+    };
     let mut all_ms = Vec::new();
     thread::scope(|scope| {
         let start = |cluster| {
             let share = bosses / clusters + usize::from(cluster < bosses % clusters);
             let timing = timing.clone();
-            scope.spawn(move || freeze_bosses(timing, share))
+            scope.spawn(move || freeze_bosses(timing, share, crowd))
         };
         let threads: Vec<_> = (0..clusters).map(start).collect();
         for thread in threads {
@@ -54,9 +60,21 @@ fn a_boss_that_is_cut_off_and_freezes_at_the_end_of_its_lease_has_demoted_before
     );
 }
 
-/// Freezes this number of bosses of one cluster. Returns how many milliseconds each had demoted
-/// before the next one acted.
-fn freeze_bosses(timing: String, bosses: usize) -> Vec<u64> {
+/// Returns the lines of `[timing]` that `bossd --check` asks for among this number of other processes.
+fn timing_for(crowd: usize) -> String {
+    let timing = |window: &str| format!("profile = \"lan\"\nfence-window = \"{window}\"");
+    let bed = Bed::prepare(&Plan { timing: timing("50ms"), ..three() });
+    let _crowd = Crowd::start(crowd);
+    let said = bed.check(0).unwrap_or_else(|error| error.to_string());
+    let (_, advice) = said.split_once("fence-window to at least ").expect(&said);
+    let window: String = advice.split_whitespace().take(2).collect();
+    println!("among {crowd} other processes, bossd --check asks for a fence window of {window}");
+    timing(&window)
+}
+
+/// Freezes this number of bosses of one cluster, each among a `crowd` of younger processes. Returns how
+/// many milliseconds each had demoted before the next one acted.
+fn freeze_bosses(timing: String, bosses: usize, crowd: usize) -> Vec<u64> {
     let mut bed = Bed::start(&Plan { timing, ..three() });
     bed.boss();
     let lease_ms = bed.status_of(0).timing.lease_ms;
@@ -68,6 +86,7 @@ fn freeze_bosses(timing: String, bosses: usize) -> Vec<u64> {
         }
         let boss = bed.boss();
         let executor = bed.node(boss.index).executor().expect("it runs");
+        let _crowd = Crowd::start(crowd);
         bed.set_isolated(boss.index, true);
         // Another part of the last quarter in each run. A lease that is renewed has more left.
         let late_ms = lease_ms * (10 - run as u64 % 10) / 40;
