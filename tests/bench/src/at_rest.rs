@@ -63,7 +63,7 @@ fn trace(mut cluster: Boss, all: &[Function], used: &mut Used) -> anyhow::Result
     let boss = cluster.settled();
     let follower = (boss + 1) % cluster.hosts();
     // Most hooks are scripts, whose first line is checked every second.
-    cluster.add_script(follower);
+    cluster.add_script(follower, "");
     cluster.add_store_files(follower);
     pass(SETTLING);
     let processes: Vec<_> = (0..cluster.hosts()).flat_map(|host| cluster.daemon(host)).collect();

@@ -1,5 +1,5 @@
 //! Compares the cost of boss with that of keepalived and etcd. Each [`contender`] is broken and
-//! repaired in the same ways. [`failover`], [`client`], [`idle`], [`duties`], [`http`],
+//! repaired in the same ways. [`failover`], [`crowd`], [`client`], [`idle`], [`duties`], [`http`],
 //! [`instances`], [`observers`] and [`unwanted`] measure them, [`results`] stores the figures, and [`table`]
 //! writes the tables. This file has what they share: medians, times from the nodes' logs, and the cost of a durable write.
 #![forbid(unsafe_code)]
@@ -8,6 +8,7 @@
 pub mod at_rest;
 pub mod client;
 pub mod contender;
+pub mod crowd;
 pub mod duties;
 pub mod failover;
 pub mod field;

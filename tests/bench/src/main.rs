@@ -10,7 +10,8 @@ use bench::contender::Contender;
 use bench::field::Settings;
 use bench::results::{Part, Results};
 use bench::{
-    client, duties, failover, http, idle, installed, instances, needs, observers, table, unwanted,
+    client, crowd, duties, failover, http, idle, installed, instances, needs, observers, table,
+    unwanted,
 };
 use clap::Parser;
 
@@ -19,8 +20,8 @@ use clap::Parser;
 #[derive(Parser)]
 #[command(name = "bench")]
 struct Arguments {
-    /// Which parts to measure: failover, client, memory, cpu, traffic, disk, duties, http,
-    /// instances, observers, unwanted. The others keep their figures.
+    /// Which parts to measure: failover, crowd, client, memory, cpu, traffic, disk, duties,
+    /// http, instances, observers, unwanted. The others keep their figures.
     #[arg(long, value_delimiter = ',', value_parser = PARTS, default_values = PARTS)]
     only: Vec<String>,
     /// Which contenders take part: boss, boss-fast, keepalived, etcd, and boss-installed, which needs
@@ -132,6 +133,11 @@ fn measure(arguments: &Arguments, settings: &Settings, results: Results) -> anyh
     if let Some(mut part) = begin(failover::PART) {
         judge(failover::run(settings, &mut part, |part| kept.keep(failover::PART, part.clone()))?);
     }
+    if let Some(mut part) = begin(crowd::PART) {
+        let all = crowd::run(settings, &mut part);
+        kept.keep(crowd::PART, part)?;
+        judge(all);
+    }
     if let Some(mut part) = begin(client::PART) {
         judge(client::run(settings, &mut part, |part| kept.keep(client::PART, part.clone()))?);
     }
@@ -217,8 +223,9 @@ fn results_file() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("results.json")
 }
 
-const PARTS: [&str; 11] = [
+const PARTS: [&str; 12] = [
     "failover",
+    "crowd",
     "client",
     "memory",
     "cpu",

@@ -13,7 +13,7 @@ use anyhow::{Context, bail};
 
 use crate::results::{Part, Results};
 use crate::wanted::{self, Verdict};
-use crate::{client, duties, failover, http, idle, instances, observers, unwanted};
+use crate::{client, crowd, duties, failover, http, idle, instances, observers, unwanted};
 use markdown::{contenders, line, rule};
 
 pub fn write_all(results: &Results) -> anyhow::Result<()> {
@@ -51,8 +51,9 @@ pub fn render(results: &Results) -> String {
         }
         text.push('\n');
     }
-    let sections: [(&str, Section); 11] = [
+    let sections: [(&str, Section); 12] = [
         (failover::PART, sections::of_failover),
+        (crowd::PART, sections::of_crowd),
         (client::PART, sections::of_client),
         (idle::MEMORY, sections::of_memory),
         (idle::CPU, sections::of_cpu),

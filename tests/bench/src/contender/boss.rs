@@ -115,10 +115,10 @@ impl Boss {
         all
     }
 
-    /// Gives a host another hook, which is a shell script and does nothing.
-    pub fn add_script(&self, host: usize) {
+    /// Gives a host another hook, which is a shell script with these lines.
+    pub fn add_script(&self, host: usize, lines: &str) {
         let path = self.bed.node(host).dir.join("hooks.d/20-script");
-        fs::write(&path, "#!/bin/sh\n").expect("our own directory");
+        fs::write(&path, format!("#!/bin/sh\n{lines}")).expect("our own directory");
         fs::set_permissions(&path, fs::Permissions::from_mode(0o755)).expect("our own file");
     }
 

@@ -6,7 +6,7 @@ use super::markdown::{count, milliseconds, spread, table, three_places, two_plac
 use crate::contender::Fault;
 use crate::failover::BOUND;
 use crate::results::Part;
-use crate::{client, duties, http, instances, observers};
+use crate::{client, crowd, duties, http, instances, observers};
 
 pub(super) fn of_failover(part: &Part) -> String {
     let mut text = "## Failover time\n\nMilliseconds from a fault to the start of the next master's action: \
@@ -30,6 +30,20 @@ pub(super) fn of_failover(part: &Part) -> String {
              computes."
         );
     }
+    text
+}
+
+pub(super) fn of_crowd(part: &Part) -> String {
+    let mut text =
+        "## Many processes on the host\n\nMilliseconds from SIGKILL of the main process to the start of \
+         the first demote hook, and of the next master's action: median (minimum to maximum). The \
+         other processes are idle, and have started before or after that main process. With `a daemon`, \
+         each promote leaves a process running, which bossd must find. With `a role`, it also searches \
+         for the tasks of a role.\n\n"
+            .to_owned();
+    let columns = crowd::columns();
+    let columns: Vec<_> = columns.iter().map(String::as_str).collect();
+    table(&mut text, part, &columns, |part, name, what| spread(part, name, what, milliseconds));
     text
 }
 
