@@ -163,7 +163,7 @@ pub(super) fn check_fence_window(
 const SHORTEST_FENCE_WINDOW: Span = Span::from_millis(50);
 /// What the start of the stand-in takes in any case.
 const STAND_IN: Span = Span::from_millis(10);
-/// About twice the median on an idle host, which covers the slowest runs of `tests/run freezes`. See
+/// About twice the median on an idle host, which just covers the slowest runs of `tests/run freezes`. See
 /// "Many processes on the host" in tests/bench/RESULTS.md.
 const STAND_IN_PER_PROCESS: Span = Span::from_micros(70);
 /// `--check` fails only with this many times too many processes. Scripts rely on it to accept the files
