@@ -8,7 +8,7 @@ use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use bossctl::playground::cluster::Cluster;
+use bossctl::playground::cluster::{Cluster, Plan};
 use harness::bossd;
 use nix::unistd::Uid;
 
@@ -60,6 +60,32 @@ fn a_check_warns_of_a_fence_command_that_cannot_run() {
     }
     fs::set_permissions(&program, Permissions::from_mode(0o755)).expect("ours");
     assert_eq!(warning(&[]), None);
+}
+
+#[test]
+fn a_check_warns_of_many_processes_and_fails_only_with_far_too_many() {
+    if !Uid::effective().is_root() {
+        return println!("SKIPPED a_check_warns_of_many_processes: not root");
+    }
+    let plan = Plan { timing: "profile = \"fast\"".to_owned(), ..three() };
+    let cluster = Cluster::prepare(&plan).expect("a cluster");
+    // Real processes would delay the clean-ups of other tests.
+    let script =
+        "mount -t tmpfs none /proc && (cd /proc && seq \"$0\" | xargs mkdir) && exec \"$@\"";
+    for (processes, status, window) in
+        [(100, 0, None), (1_000, 0, Some("120 ms")), (2_000, 78, Some("210 ms"))]
+    {
+        let output = Command::new("unshare")
+            .args(["--mount", "sh", "-c", script, &processes.to_string()])
+            .args([bossd(), "--check".into(), cluster.node(0).config()])
+            .output()
+            .expect("unshare runs");
+        let said = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
+        assert_eq!(output.status.code(), Some(status), "{said}");
+        assert!(said.contains(&format!("with {processes} processes on this server")), "{said}");
+        let advice = said.lines().find_map(|line| line.split_once("fence-window to at least "));
+        assert_eq!(advice.map(|(_, window)| window), window, "{said}");
+    }
 }
 
 #[test]
