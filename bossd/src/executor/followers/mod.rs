@@ -32,6 +32,7 @@ use tracing::warn;
 
 use super::record::Record;
 use crate::config::Config;
+use crate::executor::runner::choice::host_has_systemd;
 use crate::hooks::directory::Hook;
 use crate::hooks::target::{SUFFIX, hook, is_target};
 use crate::journal;
@@ -60,7 +61,7 @@ impl Target {
     pub(super) fn of_instance(config: &Config) -> Option<Self> {
         // Asked in any case, because the permit's loop may need it later and must not wait.
         let of_unit = of_unit();
-        let is_possible = Uid::effective().is_root() && Path::new(BOOTED).is_dir();
+        let is_possible = Uid::effective().is_root() && host_has_systemd();
         if config.node.shadow || !is_possible {
             return None;
         }
@@ -183,7 +184,7 @@ pub(super) fn name_of_instance(config: &Config) -> String {
 /// if there is no such thing. Waits for systemd.
 pub(crate) fn outlived(config: &Config) -> Option<(String, String)> {
     let target = name_of_instance(config);
-    let what = Path::new(BOOTED).is_dir().then(|| look::outlived(&target)).flatten()?;
+    let what = host_has_systemd().then(|| look::outlived(&target)).flatten()?;
     Some((target, what))
 }
 
@@ -217,8 +218,6 @@ fn keep(path: &Path, name: &str) -> io::Result<()> {
 }
 
 const FILE: &str = "target";
-/// This directory exists if systemd is the host's service manager.
-const BOOTED: &str = "/run/systemd/system";
 
 #[cfg(test)]
 impl Target {
