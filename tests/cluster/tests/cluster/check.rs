@@ -64,8 +64,9 @@ fn a_check_warns_of_a_fence_command_that_cannot_run() {
 
 #[test]
 fn a_check_warns_of_many_processes_and_fails_only_with_far_too_many() {
-    if !Uid::effective().is_root() {
-        return println!("SKIPPED a_check_warns_of_many_processes: not root");
+    let mounts = Command::new("unshare").args(["--mount", "true"]).output();
+    if !mounts.is_ok_and(|output| output.status.success()) {
+        return println!("SKIPPED a_check_warns_of_many_processes: this user cannot mount");
     }
     let plan = Plan { timing: "profile = \"fast\"".to_owned(), ..three() };
     let cluster = Cluster::prepare(&plan).expect("a cluster");
