@@ -1,30 +1,59 @@
 //! The two directions of a channel's socket. The runtime watches it for room only while it is full.
 //! With tokio's own stream, the sender wakes up once more whenever the receiver has read a message.
 
-use std::io::{self, ErrorKind};
+use std::io::{self, ErrorKind, Read};
 use std::net::Shutdown;
 use std::os::fd::AsFd;
 use std::os::unix::net::UnixStream;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use nix::libc::MSG_NOSIGNAL;
 use socket2::SockRef;
-use tokio::io::Interest;
 use tokio::io::unix::AsyncFd;
-use tokio::net::unix::pipe;
+use tokio::io::{AsyncRead, Interest, ReadBuf};
 
-/// Tokio watches this type only for data. It reads from a socket as from a pipe.
-pub(super) type ReadHalf = pipe::Receiver;
+/// The runtime watches it only for data.
+#[derive(Debug)]
+pub(super) struct ReadHalf(AsyncFd<UnixStream>);
 
 /// When it is dropped, the other process reads the end of the channel.
 #[derive(Debug)]
 pub(super) struct WriteHalf(UnixStream);
 
 /// Needs a running runtime.
+#[expect(
+    deprecated,
+    reason = "its successor is unsafe for the sake of types whose descriptor can change; a \
+              UnixStream owns one descriptor for its whole life"
+)]
 pub(super) fn split(stream: UnixStream) -> io::Result<(ReadHalf, WriteHalf)> {
     stream.set_nonblocking(true)?;
-    let read = ReadHalf::from_owned_fd_unchecked(stream.try_clone()?.into())?;
-    Ok((read, WriteHalf(stream)))
+    let read = AsyncFd::with_interest(stream.try_clone()?, Interest::READABLE)?;
+    Ok((ReadHalf(read), WriteHalf(stream)))
+}
+
+impl AsyncRead for ReadHalf {
+    fn poll_read(
+        self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        loop {
+            let mut ready = ready!(self.0.poll_read_ready(context))?;
+            let room = buffer.initialize_unfilled();
+            let Ok(count) = ready.try_io(|socket| socket.get_ref().read(room)) else { continue };
+            let count = count?;
+            // With room for more, the socket had no more. Another call would only say so. Tokio does not
+            // forget the end of the channel by this.
+            if (1..room.len()).contains(&count) {
+                ready.clear_ready();
+            }
+            buffer.advance(count);
+            return Poll::Ready(Ok(()));
+        }
+    }
 }
 
 impl WriteHalf {
@@ -65,8 +94,6 @@ const BRIEFLY: Duration = Duration::from_millis(1);
 
 #[cfg(test)]
 mod tests {
-    use std::io::Read;
-
     use election::Span;
     use tokio::io::AsyncReadExt;
 
@@ -104,6 +131,35 @@ mod tests {
         let send = async move { write.write_all(&long_message()).await };
         tokio::try_join!(send, read.read_to_end(&mut received)).expect("both are open");
         assert!(received == long_message());
+    }
+
+    #[tokio::test]
+    async fn a_read_is_repeated_only_if_it_has_filled_the_buffer() {
+        let (ours, mut theirs) = UnixStream::pair().expect("a pair");
+        let (mut read, _write) = split(ours).expect("a descriptor");
+        for _ in 0..2 {
+            io::Write::write_all(&mut theirs, b"12345").expect("it is open");
+            for (count, may_have_more) in [(4, true), (1, false)] {
+                assert_eq!(read.read(&mut [0; 4]).await.expect("it was written"), count);
+                let next =
+                    read.0.poll_read_ready(&mut Context::from_waker(std::task::Waker::noop()));
+                assert_eq!(next.is_ready(), may_have_more);
+            }
+        }
+    }
+
+    /// One event tells of both, and no other one follows.
+    #[tokio::test]
+    async fn the_end_is_read_after_a_short_message_that_has_arrived_with_it() {
+        let (ours, theirs) = UnixStream::pair().expect("a pair");
+        let (_still_open, write) = split(ours).expect("a descriptor");
+        let (mut read, _write) = split(theirs).expect("a descriptor");
+        write.write_all(b"last").await.expect("it is open");
+        drop(write);
+        let mut received = Vec::with_capacity(512);
+        let all = tokio::time::timeout(Duration::from_secs(20), read.read_to_end(&mut received));
+        all.await.expect("the end is not lost").expect("it can be read");
+        assert_eq!(received, b"last");
     }
 
     #[tokio::test]
