@@ -8,6 +8,7 @@
 //! after it go only to the journal, because the text repeats them.
 
 mod event;
+mod no_spans;
 mod queue;
 #[cfg(test)]
 mod tests;
@@ -24,6 +25,7 @@ use std::time::Duration;
 
 use tracing::field::{Field, Visit};
 use tracing::{Event, Level, Subscriber, error, warn};
+use tracing_subscriber::Layer;
 use tracing_subscriber::field::RecordFields;
 use tracing_subscriber::filter::LevelFilter;
 use tracing_subscriber::fmt::FormatFields;
@@ -31,15 +33,15 @@ use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::layer::{Context, SubscriberExt};
 use tracing_subscriber::reload::{self, Handle};
 use tracing_subscriber::util::SubscriberInitExt;
-use tracing_subscriber::{Layer, Registry};
 
 use crate::journal;
 use event::{LogEvent, LoggedAt};
+use no_spans::NoSpans;
 use queue::{LogEntry, Queue};
 use writer::Sink;
 
 /// The log level of this process. Can be changed at run time.
-static FILTER: OnceLock<Handle<LevelFilter, Registry>> = OnceLock::new();
+static FILTER: OnceLock<Handle<LevelFilter, NoSpans>> = OnceLock::new();
 /// Whether a panic aborts this process.
 static ABORTS: AtomicBool = AtomicBool::new(false);
 /// Lines that wait to be written.
@@ -65,7 +67,7 @@ pub fn init(level: Level) {
         eprintln!("bossd: cannot start the log thread: {error}");
         return;
     }
-    let _ = tracing_subscriber::registry().with(QueueLayer(&QUEUE).with_filter(filter)).try_init();
+    let _ = NoSpans.with(filter).with(QueueLayer(&QUEUE)).try_init();
     log_panics();
 }
 
@@ -180,11 +182,11 @@ fn journal_sink() -> Option<Sink> {
 }
 
 /// `journalctl -t IDENTIFIER` selects the lines.
-fn journal_of(identifier: String) -> Option<writer::Registry> {
+fn journal_of(identifier: String) -> Option<writer::Output> {
     let layer = tracing_journald::layer().ok()?;
     // MESSAGE_ID must not have a prefix, so the other fields include theirs.
     let layer = layer.with_field_prefix(None).with_syslog_identifier(identifier);
-    Some(Box::new(tracing_subscriber::registry().with(layer)))
+    Some(Box::new(NoSpans.with(layer)))
 }
 
 fn stderr_sink() -> Sink {
@@ -194,7 +196,7 @@ fn stderr_sink() -> Sink {
         .with_ansi(false)
         .with_target(false)
         .fmt_fields(LineFormat);
-    let to = Box::new(tracing_subscriber::registry().with(lines));
+    let to = Box::new(NoSpans.with(lines));
     Sink { to, to_hook: None, shows_time: true }
 }
 

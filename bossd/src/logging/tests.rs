@@ -27,16 +27,15 @@ impl Log {
                 .with_target(false)
                 .with_writer(move || SharedWriter(to.clone()))
                 .fmt_fields(LineFormat);
-            let registry = tracing_subscriber::registry();
             let to: Box<dyn Subscriber + Send + Sync> = if timer {
-                Box::new(registry.with(layer.with_timer(LoggedAt)))
+                Box::new(NoSpans.with(layer.with_timer(LoggedAt)))
             } else {
-                Box::new(registry.with(layer.without_time()))
+                Box::new(NoSpans.with(layer.without_time()))
             };
             Sink { to, to_hook: None, shows_time: true }
         };
         writer::spawn(queue, lines).expect("a thread");
-        let dispatch = Dispatch::new(tracing_subscriber::registry().with(QueueLayer(queue)));
+        let dispatch = Dispatch::new(NoSpans.with(QueueLayer(queue)));
         Self { queue, dispatch }
     }
 
@@ -91,15 +90,15 @@ fn the_output_of_each_hook_is_written_by_something_of_its_own_and_no_other_line(
             .with_target(false)
             .with_writer(Mutex::new(writer))
             .fmt_fields(LineFormat);
-        let to_hook: fn(&str) -> Option<writer::Registry> = |hook| {
+        let to_hook: fn(&str) -> Option<writer::Output> = |hook| {
             MADE.lock().expect("one thread").push(hook.to_owned());
-            Some(Box::new(tracing_subscriber::registry()))
+            Some(Box::new(NoSpans))
         };
-        let to = Box::new(tracing_subscriber::registry().with(lines));
+        let to = Box::new(NoSpans.with(lines));
         Sink { to, to_hook: Some(to_hook), shows_time: true }
     };
     writer::spawn(queue, sink).expect("a thread");
-    let dispatch = Dispatch::new(tracing_subscriber::registry().with(QueueLayer(queue)));
+    let dispatch = Dispatch::new(NoSpans.with(QueueLayer(queue)));
     tracing::dispatcher::with_default(&dispatch, || {
         for hook in ["10-a", "20-b", "10-a"].map(str::to_owned) {
             tracing::info!(target: HOOK_OUTPUT, boss_hook = hook, "of the hook");
@@ -112,6 +111,36 @@ fn the_output_of_each_hook_is_written_by_something_of_its_own_and_no_other_line(
     let mut text = vec![0; wanted.len()];
     reader.read_exact(&mut text).expect("written");
     assert_eq!(String::from_utf8(text).expect("UTF-8"), wanted);
+}
+
+/// Code that logs asks for the highest level first, so a line that is not wanted costs nearly nothing.
+#[test]
+fn the_level_can_be_changed_and_is_known_to_the_code_that_logs() {
+    crate::testing::alone(|| {
+        let is_wanted = || tracing::event_enabled!(Level::DEBUG);
+        init(Level::INFO);
+        assert_eq!((LevelFilter::current(), is_wanted()), (LevelFilter::INFO, false));
+        for (level, wanted) in [(Level::DEBUG, true), (Level::WARN, false)] {
+            set_level(level);
+            assert_eq!((LevelFilter::current(), is_wanted()), (level.into(), wanted));
+        }
+    });
+}
+
+/// Libraries such as quinn log inside of spans.
+#[test]
+fn a_line_inside_of_a_span_is_written_without_it() {
+    let (mut reader, writer) = UnixStream::pair().expect("a pair");
+    let log = Log::into(writer, false);
+    log.says(|| {
+        let span = tracing::info_span!("connection", id = 7);
+        span.in_scope(|| tracing::info!("inside"));
+        tracing::info!(parent: &span, "below");
+    });
+    assert!(log.queue.wait_until_written(LONG));
+    let mut text = [0; 100];
+    let count = reader.read(&mut text).expect("written");
+    assert_eq!(str::from_utf8(&text[..count]), Ok("inside\nbelow\n"));
 }
 
 #[test]

@@ -12,34 +12,30 @@ use tracing::Subscriber;
 use super::event::LogEvent;
 use super::queue::{LogEntry, Queue};
 
-/// A registry with one layer that writes.
-pub(super) type Registry = Box<dyn Subscriber + Send + Sync>;
+/// One layer that writes.
+pub(super) type Output = Box<dyn Subscriber + Send + Sync>;
 
 pub(super) struct Sink {
     /// Not installed as a dispatcher, because every call site of the process would then query it
     /// too.
-    pub(super) to: Registry,
-    /// Creates a separate registry for the output of a hook, if the destination distinguishes
+    pub(super) to: Output,
+    /// Creates a separate one for the lines of a hook, if the destination distinguishes
     /// sources.
-    pub(super) to_hook: Option<fn(&str) -> Option<Registry>>,
+    pub(super) to_hook: Option<fn(&str) -> Option<Output>>,
     /// Whether the lines show the time at which they were logged.
     pub(super) shows_time: bool,
 }
 
 impl Sink {
-    /// The registry that writes this line.
-    fn of<'s>(
-        &'s self,
-        event: &LogEvent,
-        hooks: &'s mut BTreeMap<String, Registry>,
-    ) -> &'s Registry {
+    /// Returns what writes this line.
+    fn of<'s>(&'s self, event: &LogEvent, hooks: &'s mut BTreeMap<String, Output>) -> &'s Output {
         let (Some(make), Some(hook)) = (self.to_hook, event.hook()) else { return &self.to };
         if !hooks.contains_key(hook) {
-            let Some(registry) = make(hook) else { return &self.to };
+            let Some(output) = make(hook) else { return &self.to };
             if hooks.len() >= MOST_HOOKS {
                 hooks.clear();
             }
-            hooks.insert(hook.to_owned(), registry);
+            hooks.insert(hook.to_owned(), output);
         }
         hooks.get(hook).unwrap_or(&self.to)
     }
