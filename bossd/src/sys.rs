@@ -197,6 +197,18 @@ pub fn keep_heap_small() {
     }
 }
 
+/// Lets the threads that start from now on use the heaps that exist. Otherwise each gets a heap of its own,
+/// which stays as large as it has ever been. A thread may then have to wait while another one allocates. So
+/// this is not for the executor and the elector, whose realtime threads must not wait for normal ones.
+#[cfg_attr(target_env = "gnu", expect(unsafe_code, reason = "no safe wrapper of it is in nix"))]
+pub fn share_heap() {
+    #[cfg(target_env = "gnu")]
+    // SAFETY: this only changes a limit of the library, see mallopt(3).
+    unsafe {
+        libc::mallopt(libc::M_ARENA_MAX, 1);
+    }
+}
+
 /// Returns whether a capability is in effect.
 fn has_capability(number: u32) -> bool {
     capabilities().is_some_and(|set| set >> number & 1 == 1)
@@ -227,6 +239,29 @@ mod tests {
         let status = fs::read_to_string("/proc/thread-self/status").expect("a thread has one");
         let set = status.lines().find_map(|line| line.strip_prefix("CapEff:")).expect("a line");
         assert_eq!(capabilities(), u64::from_str_radix(set.trim(), 16).ok());
+    }
+
+    #[test]
+    #[cfg(target_env = "gnu")]
+    fn threads_that_share_the_heap_get_no_heaps_of_their_own() {
+        const THREADS: usize = 6;
+        /// The C library reserves this range of addresses for each heap.
+        const HEAP: usize = 64 << 20;
+        crate::testing::alone(|| {
+            share_heap();
+            let all_run = std::sync::Barrier::new(THREADS);
+            let heap_of_a_block = || {
+                let block = std::hint::black_box(Box::new([0_u8; 4_096]));
+                all_run.wait();
+                block.as_ptr().addr() / HEAP
+            };
+            let heaps: std::collections::BTreeSet<_> = std::thread::scope(|scope| {
+                let threads = [(); THREADS].map(|()| scope.spawn(heap_of_a_block));
+                threads.map(|thread| thread.join().expect("it ends")).into()
+            });
+            // The thread of the test has one, and the main heap may lie in two ranges.
+            assert!(heaps.len() <= 3, "{heaps:?}");
+        });
     }
 
     #[test]

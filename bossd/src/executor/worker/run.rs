@@ -23,7 +23,7 @@ use crate::executor::runner::gate::give_up_oom_score;
 use crate::executor::runner::tree::{Spared, become_subreaper, kill_leftovers, reap_adopted};
 use crate::executor::stamp::{self, Origin};
 use crate::local_task::spawn_local;
-use crate::{ipc, journal, logging, memory, parent, sysexits};
+use crate::{ipc, journal, logging, memory, parent, sys, sysexits};
 
 /// Takes the news for the executor.
 pub(super) type News = mpsc::UnboundedSender<FromWorker>;
@@ -53,6 +53,7 @@ fn works(news: &News, spared: &Spared) -> Vec<Box<dyn Work>> {
 /// Runs the worker, and returns the exit status.
 #[inline(never)]
 pub fn run() -> u8 {
+    sys::share_heap();
     // Its programs are found by this session after its death, also if they have changed their
     // environment. And in a shell, Ctrl-C must not reach it. This fails only if it was started by hand.
     let _ = setsid();
