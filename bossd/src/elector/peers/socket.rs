@@ -16,6 +16,7 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use nix::errno::Errno;
+use nix::sys::socket::{setsockopt, sockopt};
 use quinn::udp::{BATCH_SIZE, RecvMeta, Transmit, UdpSocketState};
 use quinn::{AsyncUdpSocket, UdpPoller};
 use tokio::io::Interest;
@@ -49,6 +50,8 @@ impl Socket {
         let socket = UdpSocket::bind(listen)?;
         socket.set_nonblocking(true)?;
         let state = UdpSocketState::new((&socket).into())?;
+        // The system must not join packets (see `max_receive_segments`). One that refuses this never does.
+        let _ = setsockopt(&socket, sockopt::UdpGroSegment, &false);
         // The system grants what `net.core.wmem_max` and `rmem_max` allow: twice the usual size or more.
         state.set_send_buffer_size((&socket).into(), BUFFER)?;
         state.set_recv_buffer_size((&socket).into(), BUFFER)?;
@@ -156,8 +159,10 @@ impl AsyncUdpSocket for Socket {
         self.state.max_gso_segments()
     }
 
+    /// For packets that the system has joined, QUIC would reserve 3 MB. Little of that is used, but a host
+    /// with transparent huge pages then gives it 2 MB.
     fn max_receive_segments(&self) -> usize {
-        self.state.gro_segments()
+        1
     }
 
     fn may_fragment(&self) -> bool {
@@ -332,6 +337,29 @@ mod tests {
             read
         });
         assert_eq!(count.await.expect("they came"), BATCH_SIZE);
+    }
+
+    #[tokio::test]
+    async fn packets_that_were_sent_together_fit_into_a_buffer_each() {
+        const PACKET: usize = 1_200;
+        let bind = || Socket::bind("127.0.0.1:0".parse().expect("an address")).expect("bound");
+        let (socket, there) = (bind(), bind());
+        assert_eq!(socket.max_receive_segments(), 1);
+        let to = socket.local_addr().expect("bound");
+        let contents = &[7; 3 * PACKET];
+        let together = Transmit { contents, segment_size: Some(PACKET), ..transmit(to) };
+        there.try_send(&together).expect("there is room");
+        let (mut room, mut facts) = ([[0_u8; PACKET + 100]; 4], [RecvMeta::default(); 4]);
+        let mut lengths = Vec::new();
+        while lengths.len() < 3 && lengths.iter().all(|length| *length == PACKET) {
+            let count = poll_fn(|context| {
+                let mut buffers = room.each_mut().map(|it| IoSliceMut::new(it.as_mut_slice()));
+                socket.poll_recv(context, &mut buffers, &mut facts)
+            });
+            let count = count.await.expect("they came");
+            lengths.extend(facts[..count].iter().map(|packet| packet.len));
+        }
+        assert_eq!(lengths, [PACKET; 3]);
     }
 
     #[tokio::test]
