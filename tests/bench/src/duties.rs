@@ -1,6 +1,6 @@
 //! Measures what four virtual addresses and four checks cost an idle cluster: memory and processor
-//! time, with and without them, for boss and keepalived in the same run. Memory is measured again
-//! after many failovers.
+//! time, with and without them, for boss and keepalived in the same run. Then it counts the system calls
+//! for a heartbeat. Memory is measured again after many failovers.
 
 use std::time::Duration;
 
@@ -14,6 +14,7 @@ use crate::idle::{change, megabytes};
 use crate::installed::{self, Installed};
 use crate::proc::{self, cpu_ns};
 use crate::results::Part;
+use crate::trace::Trace;
 
 pub const PART: &str = "duties";
 /// The name of the figure that counts them.
@@ -58,6 +59,9 @@ pub fn run(
         part.add(name, &wake_ups(what), woken * 1e9 / elapsed_ns);
         part.add(name, &memory(what), size);
     }
+    for contender in &mut all {
+        count_calls(settings, contender.as_mut(), part);
+    }
     after_failovers(settings, &mut all, part);
     keep(part)?;
     if let Some(booted) = &booted {
@@ -68,6 +72,20 @@ pub fn run(
 
 /// Processes of a contender: its name, what they are, and their numbers.
 type Watched = (String, &'static str, Vec<Pid>);
+
+/// Counts all system calls of the thread that has the heartbeats, and divides them by the number of
+/// heartbeats. The boss sends one to each follower.
+fn count_calls(settings: &Settings, contender: &mut dyn Contender, part: &mut Part) {
+    let (acting, hosts) = (contender.settled(), contender.hosts());
+    for (role, host, peers) in [("boss", acting, hosts - 1), ("follower", (acting + 1) % hosts, 1)]
+    {
+        let Some((thread, between)) = contender.heartbeats(host) else { return };
+        let (trace, begun) = (Trace::of_thread(thread), boot_ns());
+        pass(settings.window / 6);
+        let rounds = Duration::from_nanos(boot_ns() - begun).div_duration_f64(between);
+        part.add(&contender.name(), &calls(role), trace.calls() as f64 / rounds / peers as f64);
+    }
+}
 
 /// Measures the memory at rest once more, when each host has been boss many times.
 fn after_failovers(settings: &Settings, all: &mut [Box<dyn Contender>], part: &mut Part) {
@@ -142,4 +160,9 @@ pub fn cpu(what: &str) -> String {
 /// Returns the name of a figure in wake-ups per second.
 pub fn wake_ups(what: &str) -> String {
     format!("{what}, wake-ups")
+}
+
+/// Returns the name of a figure in system calls for a heartbeat.
+pub fn calls(what: &str) -> String {
+    format!("{what}, calls")
 }

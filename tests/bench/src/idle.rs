@@ -223,7 +223,8 @@ fn writes(settings: &Settings, all: &mut [Box<dyn Contender>], part: &mut Part) 
     for contender in all.iter_mut().filter(|contender| contender.bears_tracing()) {
         let name = contender.name();
         let host = contender.settled();
-        let traces = [host, (host + 1) % HOSTS].map(|host| Trace::attach(&contender.daemon(host)));
+        let traces =
+            [host, (host + 1) % HOSTS].map(|host| Trace::of_writes(&contender.daemon(host)));
         pass(time);
         for (role, trace) in ["boss", "follower"].into_iter().zip(traces) {
             part.add(&name, &format!("idle, {role}, fsyncs"), trace.calls() as f64);
@@ -243,7 +244,7 @@ fn writes(settings: &Settings, all: &mut [Box<dyn Contender>], part: &mut Part) 
 /// Counts the durable writes of each of the three hosts during a failover.
 fn writes_of_a_change(contender: &mut dyn Contender, planned: bool) -> Vec<(&'static str, f64)> {
     contender.settled();
-    let traces: Vec<_> = (0..HOSTS).map(|host| Trace::attach(&contender.daemon(host))).collect();
+    let traces: Vec<_> = (0..HOSTS).map(|host| Trace::of_writes(&contender.daemon(host))).collect();
     let old = change_once(contender, planned);
     let new = contender.settled();
     let calls = traces.into_iter().map(Trace::calls).enumerate();

@@ -1,4 +1,4 @@
-//! Counts the durable writes of processes with strace: calls of the fsync family.
+//! Counts system calls with strace: the durable writes of processes, or all calls of one thread.
 
 use std::fs;
 use std::path::PathBuf;
@@ -14,11 +14,21 @@ pub struct Trace {
 }
 
 impl Trace {
-    /// Attaches to these processes and their future children.
-    pub fn attach(pids: &[Pid]) -> Self {
+    /// Counts the calls of the fsync family in these processes and their future children.
+    pub fn of_writes(pids: &[Pid]) -> Self {
+        Self::attach(pids, &["-f", "-e", &format!("trace={}", WRITES.join(","))])
+    }
+
+    /// Counts all calls of one thread.
+    pub fn of_thread(thread: Pid) -> Self {
+        Self::attach(&[thread], &[])
+    }
+
+    fn attach(pids: &[Pid], options: &[&str]) -> Self {
         let file = std::env::temp_dir().join(format!("bench-strace-{}", pids[0]));
         let mut command = Command::new("strace");
-        command.args(["-f", "-qq", "-e", &format!("trace={}", CALLS.join(",")), "-o"]).arg(&file);
+        // Without decoding, a call is stopped for a shorter time.
+        command.args(["-qq", "-e", "raw=all"]).args(options).arg("-o").arg(&file);
         for pid in pids {
             command.arg("-p").arg(pid.to_string());
         }
@@ -42,13 +52,15 @@ impl Trace {
     }
 }
 
-/// Counts the calls. A call that another thread interrupts has two lines; the second is its end.
+/// Counts the calls. A call that another thread interrupts has two lines; the second is its end. With
+/// several threads, each line begins with the number of one.
 fn count(text: &str) -> usize {
-    let call = |line: &&str| {
-        let word = line.split_whitespace().nth(1).unwrap_or_default();
-        CALLS.iter().any(|call| word.strip_prefix(call).is_some_and(|rest| rest.starts_with('(')))
+    let is_call = |line: &&str| {
+        let line = line.trim_start_matches(|it: char| it.is_ascii_digit() || it == ' ');
+        let is_of_a_name = |it: char| it.is_ascii_alphanumeric() || it == '_';
+        line.split_once('(').is_some_and(|(name, _)| name.chars().all(is_of_a_name))
     };
-    text.lines().filter(call).count()
+    text.lines().filter(is_call).count()
 }
 
 fn is_traced(pid: Pid) -> bool {
@@ -57,7 +69,7 @@ fn is_traced(pid: Pid) -> bool {
     tracer.is_some_and(|tracer| tracer.trim() != "0")
 }
 
-const CALLS: [&str; 6] = ["fsync", "fdatasync", "sync", "syncfs", "sync_file_range", "msync"];
+const WRITES: [&str; 6] = ["fsync", "fdatasync", "sync", "syncfs", "sync_file_range", "msync"];
 
 #[cfg(test)]
 mod tests {
@@ -69,5 +81,8 @@ mod tests {
                     12 <... fdatasync resumed>) = 0\n12 +++ exited with 0 +++\n\
                     13 --- SIGCHLD {si_signo=SIGCHLD} ---\n";
         assert_eq!(count(text), 3);
+        let of_one_thread = "epoll_wait(0x3, 0x55, 0x400, 0xffffffff) = 0x1\n\
+                             --- SIGCONT {si_signo=SIGCONT} (Continued) ---\nrecvmmsg(0xf, 0x7f";
+        assert_eq!(count(of_one_thread), 2);
     }
 }

@@ -78,11 +78,28 @@ pub fn judge(results: &Results) -> Vec<Verdict> {
         let title = format!("{name}: CPU of a follower");
         limit(duties::PART, &name, &duties::cpu("follower"), 0.4, &title, " %");
     }
+    verdicts.extend(results.part(duties::PART).into_iter().flat_map(heartbeats));
     verdicts.extend(results.part(client::PART).into_iter().flat_map(medians));
     verdicts.extend(lost_host(results));
     verdicts.extend(results.part(duties::PART).into_iter().flat_map(growths));
     verdicts.extend(results.part(http::PART).into_iter().flat_map(http_costs));
     verdicts
+}
+
+/// Judges the system calls for a heartbeat at each end.
+fn heartbeats(part: &Part) -> Vec<Verdict> {
+    const MOST: f64 = 2.0;
+    let judge = |name: &str, role: &str| {
+        let calls = part.median(name, &duties::calls(role))?;
+        Some(Verdict {
+            what: format!("{name}: system calls of a {role} for a heartbeat"),
+            wanted: format!("at most {MOST}"),
+            measured: format!("{calls:.2}"),
+            holds: calls <= MOST,
+        })
+    };
+    let names = part.contenders.iter().map(|(name, _)| name);
+    names.flat_map(|name| ["boss", "follower"].map(|role| judge(name, role))).flatten().collect()
 }
 
 /// Judges the median wait of a client when the boss hands over.
@@ -216,6 +233,17 @@ mod tests {
         let growths = growths(&part);
         assert_eq!((growths.len(), growths[0].measured.as_str()), (1, "0.25 MB"));
         assert!(growths[0].holds);
+    }
+
+    #[test]
+    fn a_heartbeat_may_take_two_calls_at_each_end() {
+        let mut part = Part::default();
+        part.enter(LAN.to_owned(), String::new());
+        assert!(heartbeats(&part).is_empty(), "it was not measured");
+        part.add(LAN, &duties::calls("boss"), 2.1);
+        part.add(LAN, &duties::calls("follower"), 2.0);
+        let holds: Vec<_> = heartbeats(&part).into_iter().map(|verdict| verdict.holds).collect();
+        assert_eq!(holds, [false, true]);
     }
 
     #[test]

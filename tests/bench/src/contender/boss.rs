@@ -7,9 +7,11 @@ use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::PathBuf;
 use std::process::Stdio;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bossctl::playground::cluster::Place;
 use control::model::Standing;
+use election::{Profile, Timing};
 use harness::judge::{Line, Violation, judge};
 use harness::store::with_record;
 use harness::{Acting, Bed, bossctl, bossd, until};
@@ -296,6 +298,12 @@ impl Contender for Boss {
 
     fn bears_tracing(&self) -> bool {
         self.name == "lan"
+    }
+
+    fn heartbeats(&self, host: usize) -> Option<(Pid, Duration)> {
+        let profile = if self.store.is_some() { Profile::Pair } else { Profile::Lan };
+        let between = Duration::from_nanos(Timing::of(profile).heartbeat.as_nanos());
+        self.is_realtime().then_some((self.process(host, ELECTOR)?, between))
     }
 
     fn plans(&self) -> bool {

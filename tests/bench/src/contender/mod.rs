@@ -8,6 +8,8 @@ mod etcd;
 mod keepalived;
 mod service;
 
+use std::time::Duration;
+
 use nix::unistd::Pid;
 
 use harness::judge::{Edge, Line};
@@ -69,6 +71,11 @@ pub trait Contender: Send {
     /// Returns whether it can be traced. Tracing stops the processes at each system call, which
     /// timeouts of a few milliseconds do not tolerate.
     fn bears_tracing(&self) -> bool;
+
+    /// Returns the thread of a host that sends or answers the heartbeats, and the time between two.
+    fn heartbeats(&self, _host: usize) -> Option<(Pid, Duration)> {
+        None
+    }
 
     /// Returns figures that only this contender has, with their names.
     fn own_figures(&mut self) -> Vec<(String, f64)> {

@@ -73,6 +73,15 @@ pub(super) fn of_duties(part: &Part) -> String {
     let columns: Vec<_> = columns.collect();
     let columns: Vec<_> = columns.iter().map(String::as_str).collect();
     table(&mut text, part, &columns, |part, name, what| spread(part, name, what, two_places));
+    text.push_str(
+        "\nSystem calls of the election's thread for each heartbeat that it sends or answers, counted by \
+         strace for ten seconds. They include its waits, timers and keep-alives, and the boss's renewal \
+         of the permit. Under strace, more answers reach the boss at once, which saves it calls.\n\n",
+    );
+    let [boss, follower] = ["boss", "follower"].map(duties::calls);
+    table(&mut text, part, &[&boss, &follower], |part, name, what| {
+        spread(part, name, what, two_places)
+    });
     text.push_str("\nMemory over another minute at rest, after the given number of failovers. Every second failover of \
          boss is caused by a network failure.\n\n");
     let [boss, follower] = ["boss", "follower"].map(duties::memory_later);
