@@ -8,6 +8,7 @@
 //! after it go only to the journal, because the text repeats them.
 
 mod event;
+mod level;
 mod no_spans;
 mod queue;
 #[cfg(test)]
@@ -19,29 +20,27 @@ use std::fmt;
 use std::fs;
 use std::io::{self, IsTerminal};
 use std::panic;
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use tracing::field::{Field, Visit};
-use tracing::{Event, Level, Subscriber, error, warn};
+use tracing::{Event, Level, Subscriber, error};
 use tracing_subscriber::Layer;
 use tracing_subscriber::field::RecordFields;
-use tracing_subscriber::filter::LevelFilter;
 use tracing_subscriber::fmt::FormatFields;
 use tracing_subscriber::fmt::format::Writer;
 use tracing_subscriber::layer::{Context, SubscriberExt};
-use tracing_subscriber::reload::{self, Handle};
 use tracing_subscriber::util::SubscriberInitExt;
 
 use crate::journal;
 use event::{LogEvent, LoggedAt};
+use level::ByLevel;
 use no_spans::NoSpans;
 use queue::{LogEntry, Queue};
 use writer::Sink;
 
-/// The log level of this process. Can be changed at run time.
-static FILTER: OnceLock<Handle<LevelFilter, NoSpans>> = OnceLock::new();
+/// Whether [`init`] was called.
+static IS_SET_UP: AtomicBool = AtomicBool::new(false);
 /// Whether a panic aborts this process.
 static ABORTS: AtomicBool = AtomicBool::new(false);
 /// Lines that wait to be written.
@@ -57,23 +56,23 @@ const LAST_ERROR: Duration = Duration::from_secs(1);
 
 /// Sets up the log of this process. Later calls have no effect.
 pub fn init(level: Level) {
-    let (filter, handle) = reload::Layer::new(LevelFilter::from_level(level));
-    if FILTER.set(handle).is_err() {
+    if IS_SET_UP.swap(true, Ordering::Relaxed) {
         return;
     }
+    level::set(level);
     let is_journal = is_journal();
     let sink = move || is_journal.then(journal_sink).flatten().unwrap_or_else(stderr_sink);
     if let Err(error) = writer::spawn(&QUEUE, sink) {
         eprintln!("bossd: cannot start the log thread: {error}");
         return;
     }
-    let _ = NoSpans.with(filter).with(QueueLayer(&QUEUE)).try_init();
+    let _ = NoSpans.with(ByLevel).with(QueueLayer(&QUEUE)).try_init();
     log_panics();
 }
 
 /// Writes text to standard error unchanged, after all earlier lines.
 pub fn plain(text: &str) {
-    if FILTER.get().is_some() && !(io::stderr().is_terminal() && end()) {
+    if IS_SET_UP.load(Ordering::Relaxed) && !(io::stderr().is_terminal() && end()) {
         QUEUE.put(LogEntry::Text(format!("{text}\n")));
     } else {
         eprintln!("{text}");
@@ -92,9 +91,8 @@ pub fn end_after_failed_start() {
 
 /// Changes the log level.
 pub fn set_level(level: Level) {
-    let Some(filter) = FILTER.get() else { return };
-    if let Err(error) = filter.reload(LevelFilter::from_level(level)) {
-        warn!("cannot change the log level: {error}");
+    if IS_SET_UP.load(Ordering::Relaxed) {
+        level::set(level);
     }
 }
 

@@ -6,6 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
 use tracing::Dispatch;
+use tracing::level_filters::LevelFilter;
 
 use super::*;
 
@@ -120,7 +121,12 @@ fn the_level_can_be_changed_and_is_known_to_the_code_that_logs() {
         let is_wanted = || tracing::event_enabled!(Level::DEBUG);
         init(Level::INFO);
         assert_eq!((LevelFilter::current(), is_wanted()), (LevelFilter::INFO, false));
-        for (level, wanted) in [(Level::DEBUG, true), (Level::WARN, false)] {
+        for (level, wanted) in [
+            (Level::DEBUG, true),
+            (Level::WARN, false),
+            (Level::TRACE, true),
+            (Level::ERROR, false),
+        ] {
             set_level(level);
             assert_eq!((LevelFilter::current(), is_wanted()), (level.into(), wanted));
         }
