@@ -83,7 +83,10 @@ fn count_calls(settings: &Settings, contender: &mut dyn Contender, part: &mut Pa
         let (trace, begun) = (Trace::of_thread(thread), boot_ns());
         pass(settings.window / 6);
         let rounds = Duration::from_nanos(boot_ns() - begun).div_duration_f64(between);
-        part.add(&contender.name(), &calls(role), trace.calls() as f64 / rounds / peers as f64);
+        let (name, count) = (contender.name(), trace.calls());
+        assert!(count > 0, "strace has recorded no call of {name}");
+        assert_eq!(contender.settled(), acting, "the boss of {name} has changed under strace");
+        part.add(&name, &calls(role), count as f64 / rounds / peers as f64);
     }
 }
 
