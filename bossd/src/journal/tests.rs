@@ -284,11 +284,6 @@ const WITHOUT_KIND: &[(&str, &str, &str)] = &[
         "about a script of the operator, once; the result of the check counts",
     ),
     (
-        "logging.rs",
-        "cannot change the log level: {error}",
-        "about the log, and it cannot happen while the process lives",
-    ),
-    (
         "state/directory/settings_file.rs",
         "{}: {error}: it shows earlier settings of the cluster",
         "about a copy for operators; DISK_REFUSED reports a state that cannot be written",
