@@ -7,6 +7,7 @@
 pub(super) mod demote_times;
 pub(super) mod records;
 pub(super) mod remembered;
+pub(super) mod tasks;
 
 use std::fs;
 use std::io;

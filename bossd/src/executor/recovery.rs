@@ -11,7 +11,7 @@ use super::daemon::Daemon;
 use super::environment::Environment;
 use super::error::{ExecutorError, system};
 use super::leftovers::{self, LeftoverScope, Leftovers};
-use super::record::Record;
+use super::record::{Record, tasks};
 use super::runner::Runner;
 use super::runner::survivors::Survivors;
 use super::runner::tree::orphans::TasksOf;
@@ -73,6 +73,9 @@ pub(super) async fn daemon(environment: Environment) -> Result<Daemon, ExecutorE
         machine = start();
         left_of_role
     };
+    if machine.is_idle() && left_of_role.is_empty() && !environment.is_clean_up {
+        tasks::forget(&config);
+    }
     // A clean-up starts no elector, and its demote does not wait for this.
     if (machine.is_idle() || !environment.is_clean_up)
         && let Err(error) = create_marker(&marker, &machine)
@@ -107,8 +110,8 @@ pub(super) async fn daemon(environment: Environment) -> Result<Daemon, ExecutorE
 async fn end_leftovers(config: &Config, scope: LeftoverScope, survivors: &Survivors) -> Leftovers {
     let records = config.node.record_directory();
     let had_role = Record::of_role(&records).known().is_some();
-    let [has_tasks, boss_has_tasks] = [TasksOf::Role, TasksOf::Boss]
-        .map(|whose| config.tasks.iter().any(|task| whose.include(&task.when)));
+    let [has_tasks, boss_has_tasks] =
+        [TasksOf::Role, TasksOf::Boss].map(|whose| tasks::may_be_left(config, whose));
     let of_role = async {
         if had_role || has_tasks {
             leftovers::end_tasks_of_role(&config.node.run_directory, had_role, has_tasks).await

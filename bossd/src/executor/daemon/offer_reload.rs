@@ -13,7 +13,7 @@ use tracing::{error, info, warn};
 use super::Daemon;
 use super::stop::Stopping;
 use crate::executor::read_anew::{NewFiles, PresentFiles, ReloadScope, read_anew};
-use crate::executor::record::remembered;
+use crate::executor::record::{remembered, tasks};
 use crate::ipc::{AppliedReload, ToElector};
 use crate::{journal, logging, systemd};
 
@@ -157,7 +157,7 @@ impl Daemon {
             let (done, found) = oneshot::channel();
             let thread = std::thread::Builder::new().name("reload".to_owned());
             // If the thread cannot be started, the sender is dropped, which counts as an answer.
-            let _ = thread.spawn(move || drop(done.send(read_anew(scope, &before).map(Box::new))));
+            let _ = thread.spawn(move || drop(done.send(read_and_record(scope, &before))));
             let asks = std::mem::take(&mut self.reloads.asks);
             let stage = ReloadStage::Reading { found, until: now.plus(READING) };
             self.reloads.under_way = Some(UnderWay { asks, stage });
@@ -299,4 +299,11 @@ impl Daemon {
     fn me(&self) -> String {
         self.environment.config.node.name.to_string()
     }
+}
+
+/// Runs on a thread, because it can wait for a disk.
+fn read_and_record(scope: ReloadScope, before: &PresentFiles) -> Read {
+    let found = read_anew(scope, before)?;
+    tasks::record_reload(&before.config, &found.config).map_err(|error| vec![error.to_string()])?;
+    Ok(Box::new(found))
 }

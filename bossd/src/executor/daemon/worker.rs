@@ -19,9 +19,8 @@ impl Daemon {
     /// Gives the worker its configuration, at the start and after each reload.
     pub(super) fn configure_worker(&mut self) {
         let environment = &self.environment;
-        let is_exclusive = environment.config.tasks.iter().any(|task| {
-            [TasksOf::Boss, TasksOf::Role].iter().any(|whose| whose.include(&task.when))
-        });
+        let is_exclusive =
+            [TasksOf::Boss, TasksOf::Role].iter().any(|whose| whose.are_in(&environment.config));
         let job = WorkerJob::is_in(&environment.config).then(|| WorkerJob {
             sources: environment.reloaded.as_ref().unwrap_or(&environment.sources).clone(),
             host_name: environment.host_name.clone(),

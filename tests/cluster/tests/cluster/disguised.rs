@@ -84,3 +84,21 @@ fn the_daemon_of_a_task_ends_with_the_worker_and_with_both_processes() {
     bed.boss_after(&boss);
     runs(count + 1);
 }
+
+#[test]
+fn the_daemon_of_a_task_that_a_reload_has_added_ends_with_both_processes() {
+    let mut bed = Bed::start(&three());
+    let boss = bed.boss();
+    let dir = bed.node(boss.index).dir.clone();
+    let job = "echo \\$\\$ >@; while [ -e @ ]; do sleep 0.05; done";
+    let job = job.replace('@', dir.join("daemon").to_str().expect("plain"));
+    let run = format!("run = [\"/bin/sh\", \"-c\", '''exec env -i /bin/sh -c \"{job}\" ''']");
+    let file = OpenOptions::new().append(true).open(dir.join("node.toml"));
+    writeln!(file.expect("there"), "[[task]]\nname = \"sync\"\nevery = \"100ms\"\n{run}")
+        .expect("writable");
+    bed.client(boss.index).reload(true).expect("an answer");
+    let daemon = until("the daemon", || wrote(&bed, boss.index, "daemon").last()?.parse().ok());
+    kill_executor_and_worker(&bed, boss.index);
+    bed.boss_after(&boss);
+    assert!(!lives(Pid::from_raw(daemon)), "it runs beside the next boss");
+}

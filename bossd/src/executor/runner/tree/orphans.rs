@@ -15,7 +15,7 @@ use super::{
     BETWEEN_WALKS, Process, ProcessTree, Spared, adopted, as_pid, kill_and_wait, kill_repeatedly,
     pause_or_yield, present_children, signal,
 };
-use crate::config::TaskTime;
+use crate::config::{Config, TaskTime};
 use crate::executor::environs::Environs;
 use crate::executor::stamp::{Origin, Stamp};
 use crate::executor::worker::{MARK, OF_NO_TASK};
@@ -38,6 +38,11 @@ impl TasksOf {
             Self::Boss => *when == TaskTime::Boss,
             Self::Role => matches!(when, TaskTime::Role(_)),
         }
+    }
+
+    /// Returns whether the configuration has one of them.
+    pub fn are_in(self, config: &Config) -> bool {
+        config.tasks.iter().any(|task| self.include(&task.when))
     }
 
     /// Returns whether this `NAME=VALUE` shows that a program of the worker is none of them.
