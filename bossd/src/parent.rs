@@ -3,7 +3,9 @@
 //! until then. So the kernel sends a signal when the thread that started this process ends. In the
 //! executor, that thread never waits for a disk ([`crate::executor::starter`]).
 
-use std::fs;
+use std::fs::{self, File};
+use std::io::{Read, Seek};
+use std::sync::Arc;
 
 use nix::sys::prctl::set_pdeathsig;
 use nix::sys::signal::Signal;
@@ -34,6 +36,33 @@ pub fn has_ended(parent: Pid) -> bool {
     is_dying(parent) || getppid() != parent
 }
 
+/// The parent, for a process that cannot open files later.
+#[derive(Debug, Clone)]
+pub struct OpenParent {
+    pid: Pid,
+    /// /proc/PID/status, or `None` if it could not be opened.
+    status: Option<Arc<File>>,
+}
+
+impl OpenParent {
+    /// `pid` is the process that has started this one.
+    pub fn of(pid: u32) -> Self {
+        let status = File::open(format!("/proc/{pid}/status")).ok().map(Arc::new);
+        Self { pid: Pid::from_raw(pid.cast_signed()), status }
+    }
+
+    /// Returns whether its main thread can do nothing any more. While the kernel holds another one of its
+    /// threads, it stays the parent.
+    pub fn has_ended(&self) -> bool {
+        let mut status = Vec::new();
+        if let Some(mut file) = self.status.as_deref() {
+            // This fails when the process is gone.
+            let _ = file.rewind().and_then(|()| file.read_to_end(&mut status));
+        }
+        is_killed(&String::from_utf8_lossy(&status)) || getppid() != self.pid
+    }
+}
+
 /// Returns whether a process has ended or was killed but is still held by the kernel. Returns
 /// `false` if the process does not exist.
 pub fn is_dying(process: Pid) -> bool {
@@ -62,6 +91,13 @@ mod tests {
 
     fn status(state: &str, pending: &str) -> String {
         format!("Name:\tbossd\nState:\t{state}\nSigPnd:\t{pending}\nShdPnd:\t0000000000000000\n")
+    }
+
+    #[test]
+    fn a_parent_that_runs_has_not_ended() {
+        let parent = OpenParent::of(getppid().as_raw().cast_unsigned());
+        assert!(parent.status.is_some() && !parent.has_ended());
+        assert!(OpenParent::of(std::process::id()).has_ended(), "another process is the parent");
     }
 
     #[test]

@@ -52,6 +52,7 @@ use crate::clock::{self, AlarmTimer};
 use crate::ipc::marker::OpenMarker;
 use crate::ipc::{self, Part, ToElector, ToExecutor};
 use crate::memory::WholeProgram;
+use crate::parent::OpenParent;
 use crate::{journal, sysexits};
 
 /// An event updates the status if it is older than this, so that its times are accurate.
@@ -81,6 +82,8 @@ pub struct Inputs {
     pub discovery: Discovery,
     /// What the executor has recorded, for the time after its death.
     pub marker: OpenMarker,
+    /// The process of the executor.
+    pub parent: OpenParent,
     /// Tells other threads what this node may do.
     pub acting: Arc<Acting>,
     /// Tells other threads the files with this node's certificate.
@@ -144,6 +147,7 @@ pub struct Driver {
     /// The last copy of the settings that the executor got.
     pub(super) copied: String,
     pub(super) marker: OpenMarker,
+    pub(super) parent: OpenParent,
     /// The role that the executor was given last, and until when.
     pub(super) role: Option<(Epoch, Moment)>,
     acting: Arc<Acting>,
@@ -178,6 +182,7 @@ impl Driver {
             reports,
             discovery,
             marker,
+            parent,
             acting,
             tls,
             lost_state,
@@ -224,6 +229,7 @@ impl Driver {
             store,
             copied: String::new(),
             marker,
+            parent,
             role: None,
             whole_program: WholeProgram::default(),
             acting,

@@ -48,6 +48,7 @@ use crate::config::{Attach, Config};
 use crate::ipc::marker::{MarkerFile, OpenMarker};
 use crate::ipc::{self, Part, StartUp, ToElector, ToExecutor};
 use crate::local_task::spawn_local;
+use crate::parent::OpenParent;
 use crate::state::directory::{Expect, Owner, StateDir, Storage};
 use crate::{clock, journal, logging, memory, parent, sys, systemd};
 use acting::Acting;
@@ -189,6 +190,7 @@ async fn start_up(
     crate::state::directory::make(&config.node.state_directory, expected(start))?;
     let own_addresses = ListenAddresses::of(&config, start.settings_copy.as_deref());
     let marker = MarkerFile::new(&config.node.record_directory()).open();
+    let parent = OpenParent::of(start.executor_pid);
     // The elector of the last run may still have the ports, and the sandbox allows no second attempt.
     crate::state::directory::await_free(&config.node.state_directory)?;
     let http = config.http.as_ref().map(http::Port::open);
@@ -212,7 +214,7 @@ async fn start_up(
     let operators = config.control.operators.clone();
     let access = control::begin(look_ups, operators);
     let connections =
-        Connections { to_executor, services, control, http, observers, access, marker };
+        Connections { to_executor, services, control, http, observers, access, marker, parent };
     let driver = assemble(start, config, listen, connections)?;
     if realtime {
         // Only this thread runs in real time, because it runs the election.
@@ -241,6 +243,7 @@ struct Connections {
     observers: Option<observers::relay::RelayPort>,
     access: (watch::Sender<Access>, AbortHandle),
     marker: OpenMarker,
+    parent: OpenParent,
 }
 
 /// Creates the parts of the elector: state, peers, node, storage and control socket.
@@ -250,7 +253,7 @@ fn assemble(
     listen: SocketAddr,
     connections: Connections,
 ) -> Result<Driver, ElectorStartError> {
-    let Connections { to_executor, services, control, http, observers, access, marker } =
+    let Connections { to_executor, services, control, http, observers, access, marker, parent } =
         connections;
     let Services { look_ups, tokens, tasks, programs } = services;
     let kind = prepare::kind(&config);
@@ -359,6 +362,7 @@ fn assemble(
         reports,
         discovery,
         marker,
+        parent,
         acting,
         tls,
         lost_state,

@@ -17,7 +17,7 @@ use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::thread;
 use std::time::Duration;
 
-use election::{Epoch, Marker, Moment};
+use election::{Epoch, Moment};
 use nix::sys::signal::Signal;
 use nix::unistd::getppid;
 use tokio::net::unix::pipe::Receiver;
@@ -29,11 +29,10 @@ pub(super) use self::executor_start::ExecutorStart;
 use self::fence_end::{FenceEnd, never_wait};
 use super::Effects;
 use super::clean_up::AfterFailure;
-use super::record::{Record, remembered};
+use super::record::remembered;
 use super::runner::tree::{Spared, SparedGuard};
 use super::starter::Starter;
 use crate::config::Config;
-use crate::ipc::marker::MarkerFile;
 use crate::own_program::{OWN_PROGRAM, own_name};
 use crate::proc_stat::ProcStat;
 use crate::{journal, memory, parent, sysexits, systemd};
@@ -183,7 +182,9 @@ pub fn run(records: &Path, config: &Path, effects: Effects) -> u8 {
     super::survive_signals();
     // If the executor has already ended, this reads the process that adopted this one, which is
     // older.
-    if let Some(began) = ProcStat::of(getppid().as_raw()).began() {
+    let began = ProcStat::of(getppid().as_raw()).began();
+    // What is active now may be of an earlier executor, and so older than this one.
+    if let Some(began) = began.filter(|_| !remembered::may_be_active(records)) {
         // This is the only place that sets it.
         let _ = START.set(ExecutorStart::at(began));
     }
@@ -193,19 +194,17 @@ pub fn run(records: &Path, config: &Path, effects: Effects) -> u8 {
     }
     let (mut pause, after_failure) =
         (BEFORE_ANOTHER, AfterFailure::retry_unless(systemd::is_unit()));
-    match MarkerFile::new(records).read() {
+    if !remembered::may_be_active(records) {
         // Other problems can wait for the next start.
-        Marker::Idle { .. } | Marker::Missing if Record::of_role(records).known().is_none() => {
-            sysexits::OK
+        return sysexits::OK;
+    }
+    loop {
+        let status = super::clean_up(config, effects, after_failure);
+        if [sysexits::OK, sysexits::BUSY].contains(&status) || !is_awaited(config) {
+            return status;
         }
-        _ => loop {
-            let status = super::clean_up(config, effects, after_failure);
-            if [sysexits::OK, sysexits::BUSY].contains(&status) || !is_awaited(config) {
-                return status;
-            }
-            thread::sleep(pause);
-            pause = (pause * 2).min(LONGEST_PAUSE);
-        },
+        thread::sleep(pause);
+        pause = (pause * 2).min(LONGEST_PAUSE);
     }
 }
 
@@ -216,7 +215,7 @@ fn is_awaited(file: &Path) -> bool {
     !systemd::is_unit() && remembered::configuration(file).is_ok_and(serves)
 }
 
-/// In a stand-in, returns when its executor started.
+/// In a stand-in, returns when its executor started, if nothing older can be active.
 pub(super) fn executor_start() -> Option<&'static ExecutorStart> {
     START.get()
 }

@@ -8,7 +8,7 @@ use std::os::fd::{AsFd, AsRawFd};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread::{self, JoinHandle};
 
 use nix::errno::Errno;
@@ -30,6 +30,7 @@ struct Stalled {
     all: AtomicBool,
     /// Only those for the content of a file.
     content: AtomicBool,
+    count: AtomicUsize,
 }
 
 impl StallingDisk {
@@ -71,6 +72,11 @@ impl StallingDisk {
     pub fn set_content_stalled(&self, stalled: bool) {
         self.stalled.content.store(stalled, Ordering::SeqCst);
     }
+
+    /// Returns the number of requests that wait. SIGKILL does not end their processes.
+    pub fn waiting(&self) -> usize {
+        self.stalled.count.load(Ordering::SeqCst)
+    }
 }
 
 impl Drop for StallingDisk {
@@ -111,6 +117,7 @@ impl Server {
                 |request: &Request| all || (content && matches!(request.operation, OPEN | READ));
             let (still_waiting, due): (Vec<_>, Vec<_>) = waiting.into_iter().partition(waits);
             waiting = still_waiting;
+            self.stalled.count.store(waiting.len(), Ordering::SeqCst);
             for request in due {
                 self.answer(&request);
             }

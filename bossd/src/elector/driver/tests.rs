@@ -120,6 +120,7 @@ fn restarted_beta_beside(
         reports,
         discovery,
         marker: MarkerFile::new(directory.path()).open(),
+        parent: OpenParent::of(std::os::unix::process::parent_id()),
         acting: Arc::default(),
         tls,
         lost_state: None,

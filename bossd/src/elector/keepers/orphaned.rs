@@ -2,7 +2,6 @@
 //! be active, it leaves. Otherwise it holds the lease until another process has cleaned up.
 
 use election::{Command, ExecutorReport, Marker, Phase, Span};
-use nix::unistd::getppid;
 use tokio::process;
 use tokio::sync::mpsc;
 use tracing::{error, info};
@@ -66,12 +65,13 @@ impl Driver {
     /// no process has to clean up, and the marker names an earlier epoch.
     fn watch_marker(&self, cleaned: &mpsc::UnboundedSender<bool>) {
         let marker = self.marker.clone();
-        let (last, executor) = (self.node.last_permit(), self.background.executor_pid);
+        let (last, executor) = (self.node.last_permit(), self.parent.clone());
         let cleaned = cleaned.clone();
         tokio::spawn(async move {
             while clock::pause(MARKER_AGAIN).await.is_ok() {
-                // Before the marker is read: a dead executor does not change it any more.
-                let is_dead = getppid().as_raw().cast_unsigned() != executor;
+                // Before the marker is read. A thread that a disk holds may still write "acting", but
+                // no effect follows without the main thread.
+                let is_dead = executor.has_ended();
                 if matches!(marker.read(), Marker::Idle { epoch } if is_dead || epoch >= last) {
                     let _ = cleaned.send(true);
                     return;

@@ -173,7 +173,7 @@ pub(crate) fn has_left_other(path: &Path) -> bool {
 }
 
 /// Returns whether the records in this directory say that hooks may be promoted, or that there is a role.
-fn may_be_active(directory: &Path) -> bool {
+pub(crate) fn may_be_active(directory: &Path) -> bool {
     may_stand(directory) || Record::of_role(directory).known().is_some()
 }
 

@@ -1,5 +1,5 @@
 //! When the executor of a stand-in has started. Older processes are not its hooks, so the search after its
-//! end leaves them out.
+//! end leaves them out, unless an earlier executor has left something active.
 
 use crate::proc_stat::ids_in;
 

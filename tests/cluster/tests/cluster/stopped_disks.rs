@@ -2,6 +2,8 @@
 //! them: a disconnected boss must demote in time, and a server whose hooks cannot be read must make
 //! way for another one.
 
+mod held;
+
 use std::fs::{self, Permissions};
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::Path;
@@ -278,36 +280,6 @@ fn certificates_and_configuration_on_a_disk_that_hangs_hold_nothing_up() {
     bed.agree_on(&boss);
     assert!(!stood_still(&bed, 0), "the loop waited for the disk");
     bed.judge(Some(&boss));
-    disk.set_stalled(false);
-}
-
-/// A killed process with a thread that the kernel still holds: its parent gets no notice, and
-/// everything that it had open stays open.
-#[test]
-fn a_killed_boss_that_a_hanging_disk_holds_is_cleaned_up_after() {
-    is_held_after(Signal::SIGKILL, "a_killed_boss_that_a_hanging_disk_holds");
-}
-
-/// A panic ends with this signal. For a core dump, the kernel would wait for the thread first.
-#[test]
-fn a_crashed_boss_that_a_hanging_disk_holds_is_cleaned_up_after() {
-    is_held_after(Signal::SIGABRT, "a_crashed_boss_that_a_hanging_disk_holds");
-}
-
-fn is_held_after(signal: Signal, test: &str) {
-    let Some((mut bed, disk)) = with_configuration_on_a_disk(test) else { return };
-    bed.start_all().expect("started");
-    let boss = bed.make_boss(0);
-    disk.set_stalled(true);
-    let answer = bed.client(0).reload(true).expect("an answer");
-    assert!(answer.to_string().contains("check the disk"), "{answer}");
-    let executor = bed.node(0).executor().expect("it runs");
-    bed.set_isolated(0, true);
-    kill(executor, signal).expect("ours");
-    let after = successor(&mut bed, &boss);
-    // The witnesses show that no two nodes ever acted at once.
-    bed.judge(Some(&after));
-    assert!(Path::new(&format!("/proc/{executor}")).exists(), "the disk holds it");
     disk.set_stalled(false);
 }
 
