@@ -12,7 +12,8 @@ use super::event::LogEvent;
 #[derive(Debug)]
 pub(super) struct Queue {
     /// Locked only while a line is added or removed. No I/O, formatting or system call happens
-    /// under the lock, so that no thread waits for one with a lower priority.
+    /// under the lock, so that no thread waits for one with a lower priority. Only the end of
+    /// [`Queue::wait_until_written`] needs a call.
     state: Mutex<QueueState>,
     filled: Condvar,
     emptied: Condvar,
@@ -26,6 +27,8 @@ struct QueueState {
     lost: u64,
     /// A line was taken out and is not yet written.
     is_writing: bool,
+    /// A thread has waited until everything is written.
+    is_awaited: bool,
 }
 
 #[derive(Debug)]
@@ -37,7 +40,13 @@ pub(super) enum LogEntry {
 
 impl Queue {
     pub(super) const fn new() -> Self {
-        let state = QueueState { lines: VecDeque::new(), bytes: 0, lost: 0, is_writing: false };
+        let state = QueueState {
+            lines: VecDeque::new(),
+            bytes: 0,
+            lost: 0,
+            is_writing: false,
+            is_awaited: false,
+        };
         Self { state: Mutex::new(state), filled: Condvar::new(), emptied: Condvar::new() }
     }
 
@@ -67,7 +76,9 @@ impl Queue {
                 state.is_writing = true;
                 return line;
             }
-            self.emptied.notify_all();
+            if state.is_awaited {
+                self.emptied.notify_all();
+            }
             state = self.filled.wait(state).unwrap_or_else(PoisonError::into_inner);
         }
     }
@@ -75,7 +86,9 @@ impl Queue {
     /// Waits until everything is written, for `at_most`. Returns whether it is.
     pub(super) fn wait_until_written(&self, at_most: Duration) -> bool {
         let waits = |state: &mut QueueState| state.is_writing || state.lost > 0 || state.bytes > 0;
-        let waited = self.emptied.wait_timeout_while(self.lock(), at_most, waits);
+        let mut state = self.lock();
+        state.is_awaited = true;
+        let waited = self.emptied.wait_timeout_while(state, at_most, waits);
         !waited.unwrap_or_else(PoisonError::into_inner).1.timed_out()
     }
 
