@@ -12,7 +12,7 @@ use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, poll};
 use nix::sys::eventfd::EventFd;
 use tokio::sync::mpsc::UnboundedSender;
-use tracing::{debug, info};
+use tracing::info;
 
 use super::holder::{Holder, KernelStep};
 use super::host::HostFiles;
@@ -40,7 +40,7 @@ pub(super) fn start(
     let run = move || {
         // It never waits for a child process, unlike the permit's loop.
         if is_realtime && let Err(why) = sys::become_realtime() {
-            debug!("the network thread is not realtime: {why}");
+            info!("the thread for the virtual addresses is not realtime: {why}");
         }
         let holder = Holder::new(HostFiles::REAL);
         NetworkThread { shared, holder, kernel: None, neighbours }.run();
