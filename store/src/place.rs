@@ -165,6 +165,13 @@ impl Place {
             return Err("the last argument of the program must name the record: run:/PROGRAM KEY"
                 .to_owned());
         }
+        if program.iter().any(|word| has_password(word)) {
+            return Err(
+                "an argument of the program has a password, but the status and the HTTP page \
+                        show the address: let the program read it from a file"
+                    .to_owned(),
+            );
+        }
         Ok(Self {
             kind: Kind::Program,
             tls: false,
@@ -173,6 +180,13 @@ impl Place {
             program,
         })
     }
+}
+
+/// Returns whether an argument has one of the usual forms: `KIND://USER:PASSWORD@HOST` or `password=TEXT`.
+fn has_password(word: &str) -> bool {
+    let user =
+        word.split_once("://").and_then(|(_, rest)| rest.split('/').next()?.rsplit_once('@'));
+    user.is_some_and(|(user, _)| user.contains(':')) || word.to_lowercase().contains("password=")
 }
 
 /// Characters that are the same in a URL, in a signature and in a key.

@@ -49,6 +49,18 @@ fn a_program_is_called_with_the_name_of_the_record() {
 }
 
 #[test]
+fn the_arguments_of_a_program_have_no_password() {
+    let with = |argument| Place::parse(&format!("run:/bin/store {argument} web"));
+    for wrong in ["postgres://boss:secret@db/boss", "redis://:secret@db", "PGPASSWORD=secret"] {
+        let why = with(wrong).unwrap_err();
+        assert!(why.contains("read it from a file") && !why.contains("secret"), "{why}");
+    }
+    for fine in ["postgres://boss@db:5432/boss", "http://db:80/a@b", "--password-file=/etc/key"] {
+        assert_eq!(with(fine).unwrap().program().unwrap()[1], fine);
+    }
+}
+
+#[test]
 fn what_cannot_be_an_address_is_refused_with_the_reason() {
     for (text, reason) in [
         ("10.0.0.1:7400", "not the address of a store"),
