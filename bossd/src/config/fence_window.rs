@@ -10,18 +10,26 @@ use super::{HooksConfig, OnFenceFailure};
 
 /// A fence window that is too short for the processes of a host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error(
-    "the fence window of {fence} is too short for the {processes} processes on this server: if the \
-     main process of bossd freezes, its stand-in may need {} to start, and the job may still be active \
-     when the next boss starts. Set [timing] fence-window to at least {enough}",
-    HooksConfig::stand_in(*processes)
-)]
+#[error("{}", self.on("this server"))]
 pub struct TooManyProcesses {
     fence: Span,
     processes: u64,
     enough: Span,
-    /// `--check` fails. Otherwise it only warns.
+    /// `--check` fails, and the status is degraded. Otherwise both only warn.
     pub is_error: bool,
+}
+
+impl TooManyProcesses {
+    /// Returns the problem and the remedy for the host of this name.
+    pub fn on(&self, server: &str) -> String {
+        let Self { fence, processes, enough, .. } = self;
+        format!(
+            "the fence window of {fence} is too short for the {processes} processes on {server}: if the \
+             main process of bossd freezes, its stand-in may need {} to start, and the job may still be \
+             active when the next boss starts. Set [timing] fence-window to at least {enough}",
+            HooksConfig::stand_in(*processes)
+        )
+    }
 }
 
 impl HooksConfig {
@@ -80,7 +88,7 @@ impl HooksConfig {
     }
 
     /// Checks that the fence window `fence` leaves the hooks some time after a freeze on a host with
-    /// this many processes. The number changes at any time, so a running node only logs the result.
+    /// this many processes. The number changes at any time, so a running node only reports the result.
     pub fn check_processes(fence: Span, processes: u64) -> Result<(), TooManyProcesses> {
         let is_enough = |fence, count| Self::budget_after_freeze(fence, count) >= LEAST_FOR_HOOKS;
         if is_enough(fence, processes) {

@@ -42,6 +42,7 @@ use super::followers::TargetWatch;
 use super::health::ServerHealth;
 use super::look_ups::{LookUpProcesses, LookedUp};
 use super::next_start::NextStart;
+use super::process_count::ProcessCount;
 use super::readiness::Readiness;
 use super::record::records::Records;
 use super::renewal::Renewal;
@@ -94,6 +95,7 @@ pub struct Daemon {
     settings_copy: CopyKeeper,
     authority: AuthorityWatch,
     next_start: NextStart,
+    process_count: ProcessCount,
     target_watch: TargetWatch,
     records: Records,
     whole_program: WholeProgram,
@@ -213,6 +215,7 @@ impl Daemon {
             settings_copy: CopyKeeper::default(),
             authority: AuthorityWatch::default(),
             next_start: NextStart::default(),
+            process_count: ProcessCount::default(),
             target_watch,
             records,
             whole_program: WholeProgram::default(),

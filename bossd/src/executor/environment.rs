@@ -28,7 +28,7 @@ use super::serving::{Serving, serving};
 use super::stand_in::StandIn;
 use super::supervise::StartedElector;
 use super::{Effects, lock, stamp};
-use crate::config::{self, Clashes, Config, HooksConfig, Sources};
+use crate::config::{self, Clashes, Config, Sources};
 use crate::state::own_address::with_own_address;
 use crate::{journal, logging, sys};
 
@@ -94,14 +94,6 @@ impl Environment {
                      keepalived on this server before bossd: see SHADOW MODE in bossd(8)"
                 );
             }
-        }
-        let acts = !config.node.shadow && config.may_be_boss();
-        let fence = config.cluster.state.timing.fence;
-        if acts
-            && !is_clean_up
-            && let Err(why) = HooksConfig::check_processes(fence, sys::processes())
-        {
-            warn!("{why}");
         }
         stamp::remove();
         become_subreaper().map_err(system("becoming the subreaper of the hooks' processes"))?;

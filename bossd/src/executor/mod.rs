@@ -26,6 +26,7 @@ pub(crate) mod network;
 mod next_start;
 mod no_core_dump;
 mod periodic_check;
+mod process_count;
 mod read_anew;
 mod readiness;
 mod record;

@@ -119,6 +119,8 @@ pub enum ToElector {
     Promoting { epoch: u64 },
     /// No effect of this epoch is active any more. The report follows when that is recorded.
     EffectsEnded { epoch: u64 },
+    /// The number of processes on this host, sent after the start and after each larger change.
+    Processes(u64),
 }
 
 /// The time between two [`ToElector::Alive`]. They wait for the next turn, which comes within a second.

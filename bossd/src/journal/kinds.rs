@@ -200,6 +200,8 @@ kinds! {
     SLOW_DEMOTE = "5d14bb94697a44a48891141c81a8e8a5";
     /// The demote hooks are fast enough again.
     FAST_DEMOTE = "7cc91ad620e84b5b8683e5e5b369c415";
+    /// The fence window is too short for the number of processes on the host.
+    TOO_MANY_PROCESSES = "47a782d1f8ea412893ea50e68ca520b2";
     /// The fence window leaves no time for the demote hooks.
     NO_ROOM = "9d74ee6b1d524d649021d8a2cc7b39c0";
     /// The fence window leaves enough time for the demote hooks again.

@@ -185,12 +185,6 @@ const WITHOUT_KIND: &[(&str, &str, &str)] = &[
         "a hint for the renewal of the authority, without effect until ca.crt is changed",
     ),
     (
-        "executor/environment.rs",
-        "{why}",
-        "about the fence window and the number of processes, logged once at the start; bossd \
-         --check refuses it",
-    ),
-    (
         "executor/record/demote_times.rs",
         "{}: {error}: the measured demote times are lost when this process ends",
         "figures for status; no demote depends on them",

@@ -30,6 +30,10 @@ pub struct ThisNode {
     /// The time that all demote hooks together have in an urgent demote: the fence window less the
     /// reserve and the escalation.
     pub urgent_demote_ms: u64,
+    /// The number of processes on its host, to within 5 %. Each delays the demote after a crash. `None`
+    /// until they are counted.
+    #[serde(default)]
+    pub processes: Option<u64>,
     /// How the node starts its hooks.
     pub runner: RunnerInUse,
     /// The demote times of its hooks, by name; empty before the first demote since boot.

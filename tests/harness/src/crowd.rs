@@ -1,5 +1,5 @@
 //! Many processes that do nothing and have nothing to do with boss, like the idle workers of a database.
-//! They delay the clean-up of every bossd on this machine, so no other test may run beside them.
+//! They delay the clean-up of every bossd on this machine, so no other test may run beside more than 150.
 
 use std::io::{self, PipeWriter};
 use std::process::{Child, Command, Stdio};

@@ -24,6 +24,7 @@ impl Driver {
                 self.show_life();
             }
             ToElector::Demotes(times) => self.background.demotes = times,
+            ToElector::Processes(count) => self.background.processes = Some(count),
             ToElector::Hooks { ready, files, followers } => {
                 (self.background.hooks.files, self.background.hooks.followers) = (files, followers);
                 if let Some(ready) = ready.filter(|it| *it != self.background.hooks.ready) {

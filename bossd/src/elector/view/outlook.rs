@@ -1,14 +1,14 @@
-//! Logs changes that no single event reports: whether this node sees a quorum, and whether its
-//! hooks are too slow for an urgent demote, at each change; certificates that end soon, once a day
-//! and when that is over.
+//! Logs changes that no single event reports: whether this node sees a quorum, whether its hooks are too
+//! slow for an urgent demote, and whether its host has too many processes, at each change; certificates
+//! that end soon, once a day and when that is over.
 
 use std::collections::BTreeMap;
 
-use control::model::{Quorum, Status};
+use control::model::{Level, Quorum, Status};
 use election::{Moment, Span};
 use tracing::{info, warn};
 
-use super::posture::{CertificateEnd, detached, ends, slow_demote};
+use super::posture::{CertificateEnd, detached, ends, slow_demote, too_many_processes};
 use crate::journal;
 
 /// A starting cluster has a quorum well before this. If it has none by then, an operator should
@@ -26,11 +26,13 @@ pub(crate) struct Outlook {
     ends: BTreeMap<Option<String>, Moment>,
     /// Whether the hooks were too slow. A failed demote is repeated, each time with other figures.
     is_slow: bool,
+    /// The level of the warning about too many processes.
+    crowded: Option<Level>,
 }
 
 impl Outlook {
     pub(crate) fn new(now: Moment) -> Self {
-        Self { begun: now, quorum: None, ends: BTreeMap::new(), is_slow: false }
+        Self { begun: now, quorum: None, ends: BTreeMap::new(), is_slow: false, crowded: None }
     }
 
     /// Logs what has changed. This is called with each new status.
@@ -69,6 +71,22 @@ impl Outlook {
             ),
             None => {}
         }
+        match self.processes(status) {
+            Some(Err(why)) => warn!(message_id = journal::TOO_MANY_PROCESSES, "{why}"),
+            Some(Ok(())) => {
+                info!(
+                    "the fence window is no longer too short for the processes on {}",
+                    status.node
+                );
+            }
+            None => {}
+        }
+    }
+
+    /// Returns whether the fence window is long enough for the processes, if that has changed.
+    fn processes(&mut self, status: &Status) -> Option<Result<(), String>> {
+        let (level, why) = too_many_processes(status).unzip();
+        (std::mem::replace(&mut self.crowded, level) != level).then(|| why.map_or(Ok(()), Err))
     }
 
     /// Returns whether the hooks are fast enough for an urgent demote, if that has changed.
@@ -217,6 +235,17 @@ mod tests {
         status.this.urgent_demote_ms = 60_000;
         (status.this.demotes[0].urgent, status.this.demotes[0].ok) = (false, false);
         assert_eq!(outlook.demote_speed(&status), None, "a failure is not fast");
+    }
+
+    #[test]
+    fn too_many_processes_are_logged_at_each_new_level() {
+        let (mut outlook, mut status) = (Outlook::new(after(0)), status(3));
+        status.timing.fence_ms = 50;
+        let told = [100, 200, 300, 2_000, 100].map(|count| {
+            status.this.processes = Some(count);
+            outlook.processes(&status).map(|it| it.is_ok())
+        });
+        assert_eq!(told, [None, Some(false), None, Some(false), Some(true)]);
     }
 
     #[test]

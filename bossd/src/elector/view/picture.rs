@@ -168,6 +168,8 @@ pub struct Background {
     not_renewed: Option<String>,
     /// How long the hooks took to demote.
     pub(in crate::elector) demotes: Vec<model::DemoteTime>,
+    /// The number of processes on this host, once they are counted.
+    pub(in crate::elector) processes: Option<u64>,
     /// When the state directory was created, in seconds since 1970.
     pub(in crate::elector) since_s: Option<u64>,
     gaps: LoopGaps,
@@ -224,6 +226,7 @@ impl Background {
             fence_trouble: None,
             not_renewed: None,
             demotes: start.demotes.clone(),
+            processes: None,
             since_s: None,
             gaps: LoopGaps::new(),
             chronicle: Chronicle::new(clock::wall_s()),

@@ -20,7 +20,7 @@ use crate::elector::observers::follow::DETACHED;
 pub use alarms::{add_to_members, not_ready, of_lost, still_active};
 pub use certificate::{CertificateEnd, EXPIRES_SOON_DAYS, ends};
 pub(super) use store_findings::{broke_its_word, denies_store, has_store_vote, in_use};
-pub use this_node::{of_this_node, slow_demote};
+pub use this_node::{of_this_node, slow_demote, too_many_processes};
 
 /// The election thread publishes the facts for the status at least once a second. If a status is
 /// older than this, the thread is blocked or gets no processor time.
@@ -114,6 +114,7 @@ pub fn judge(status: &Status) -> Posture {
     found.extend(of_this_node(status));
     found.extend(ends(status).into_iter().map(|end| (Level::Degraded, end.text)));
     found.extend(this_node::other_members(status).map(|text| (Level::Safe, text)));
+    found.extend(too_many_processes(status));
     // There can be hundreds, and the views show only the first reasons.
     found.extend(of_observers);
 

@@ -117,6 +117,9 @@ impl Daemon {
         self.tell(ToElector::Trouble { with: Part::Units, why: self.target_watch.known() });
         self.tell(ToElector::Trouble { with: Part::Configuration, why: self.next_start.known() });
         self.tell(ToElector::Trouble { with: Part::SettingsCopy, why: self.settings_copy.known() });
+        if let Some(count) = self.process_count.known() {
+            self.tell(ToElector::Processes(count));
+        }
         (self.told_run_directory, self.told_hooks, self.told_role) = (None, None, None);
         self.tell(ToElector::Alarm(self.alarm_text.clone()));
         self.tell(ToElector::PromoteFailed(self.promote_failed.clone()));
@@ -176,6 +179,9 @@ impl Daemon {
             self.next_start.look(now, file, &self.environment.config)
         {
             self.tell(ToElector::Trouble { with: Part::Configuration, why });
+        }
+        if let Some(count) = self.process_count.look(now) {
+            self.tell(ToElector::Processes(count));
         }
         let certificate = &self.environment.config.tls.certificate;
         if let Some(CopyProblem(why)) = self.settings_copy.look(now, certificate) {

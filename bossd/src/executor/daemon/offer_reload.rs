@@ -15,7 +15,7 @@ use super::stop::Stopping;
 use crate::executor::read_anew::{NewFiles, PresentFiles, ReloadScope, read_anew};
 use crate::executor::record::{remembered, tasks};
 use crate::ipc::{AppliedReload, ToElector};
-use crate::{journal, logging, systemd};
+use crate::{clock, journal, logging, systemd};
 
 /// How long to wait for the files, in case their disk hangs.
 const READING: Span = Span::from_secs(5);
@@ -241,6 +241,7 @@ impl Daemon {
             addresses.set_config(&config);
         }
         self.health.set_config(&config);
+        self.process_count.hurry(clock::now());
         self.environment.config = config;
         self.environment.reloaded = Some(anew.sources);
         self.configure_worker();

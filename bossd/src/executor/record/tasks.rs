@@ -41,6 +41,7 @@ fn line(whose: TasksOf) -> &'static str {
 
 #[cfg(test)]
 mod tests {
+    use std::fmt::Write;
     use std::fs;
     use std::path::Path;
 
@@ -55,7 +56,7 @@ mod tests {
         );
         for (number, when) in times.iter().enumerate() {
             let run = "every = \"1s\"\nrun = [\"/bin/true\"]";
-            text += &format!("[[task]]\nname = \"t{number}\"\nwhen = \"{when}\"\n{run}\n");
+            let _ = writeln!(text, "[[task]]\nname = \"t{number}\"\nwhen = \"{when}\"\n{run}");
         }
         let cluster = Source { path: "cluster.toml".into(), text };
         let sources = Sources { cluster, node: None, directory: "/etc".into(), own_address: None };

@@ -7,7 +7,7 @@ use std::process::Command;
 
 use control::comparison::Comparison;
 use control::model::Status;
-use harness::{Bed, bossctl};
+use harness::{Bed, Crowd, bossctl};
 
 use crate::reloading::reload;
 use crate::steps::{all_say, escalate_with, quick, stop_all};
@@ -160,4 +160,25 @@ fn a_boss_takes_no_escalation_that_is_too_long_for_the_fence_window_of_its_promo
     command.arg("--socket").arg(bed.node(boss.index).socket()).args(["resign", "--wait"]);
     assert!(command.output().expect("bossctl runs").status.success());
     assert!(reload(&bed, boss.index).taken);
+}
+
+#[test]
+fn a_fence_window_that_is_too_short_for_the_processes_of_now_is_reported() {
+    const WARNING: &str = "the fence window of 50 ms is too short for the";
+    let mut bed = Bed::start(&quick(&["alpha"]));
+    bed.boss();
+    let _crowd = Crowd::start(150);
+    bed.client(0).reload(true).expect("an answer");
+    all_say(&mut bed, "more than 50 ms allow", |status| status.this.processes > Some(142));
+    for (window, is_short, logged) in
+        [("50ms", true, WARNING), ("2s", false, "no longer too short")]
+    {
+        let file = changed(&bed, &[("\"400ms\"", &format!("\"{window}\""))]);
+        let said = apply(&bed, 0, &[file.to_str().expect("plain")]);
+        assert_eq!(said.status, Some(0), "{}", said.error);
+        all_say(&mut bed, "the verdict on the new window", |status| {
+            status.posture.reasons.iter().any(|it| it.starts_with(WARNING)) == is_short
+        });
+        bed.logged(0, logged);
+    }
 }

@@ -373,3 +373,17 @@ fn the_alarms_of_observers_come_last_within_their_level() {
     status.alarms[0].level = Unsafe;
     expect(&status, Unsafe, &text);
 }
+
+#[test]
+fn too_many_processes_are_a_remark_until_the_check_would_fail() {
+    let mut status = well();
+    status.timing.fence_ms = 50;
+    status.this.processes = Some(1_000);
+    expect(&status, Level::Safe, "too short for the 1000 processes on beta");
+    assert!(of_this_node(&status).is_empty(), "the other members are not told");
+    status.this.processes = Some(1_001);
+    expect(&status, Degraded, "fence-window to at least 120 ms");
+    assert_eq!((judge(&status).reasons.len(), of_this_node(&status).len()), (1, 1));
+    status.node = "gamma".to_owned();
+    assert_eq!(too_many_processes(&status), None, "a witness never demotes");
+}

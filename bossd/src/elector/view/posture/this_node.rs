@@ -8,7 +8,7 @@ use election::Span;
 
 use super::certificate::files_unused;
 use super::store_findings;
-use crate::config::{is_of_members, is_order};
+use crate::config::{HooksConfig, is_of_members, is_order};
 use crate::elector::view::votes::{former_cluster, outvoted};
 
 /// Returns the problems of the node that answers, except its alarms. The other members receive them
@@ -25,6 +25,7 @@ pub fn of_this_node(status: &Status) -> Vec<(Level, String)> {
     found.extend(
         slow_demote(node, &this.demotes, this.urgent_demote_ms).map(|text| (Degraded, text)),
     );
+    found.extend(too_many_processes(status).filter(|(level, _)| *level == Degraded));
     // These reasons are reported elsewhere: drain, hold-off, hooks, checks, disk and pause.
     let unexplained = status.member(node).is_some_and(|member| {
         member.kind == Kind::Voter
@@ -103,6 +104,16 @@ pub fn slow_demote(node: &str, demotes: &[DemoteTime], room_ms: u64) -> Option<S
         "the hooks of {node} took {all} to demote, of which {hook} took {took}, but an urgent \
          demote leaves them {room}: {REMEDY}"
     ))
+}
+
+/// Returns a warning if the fence window is too short for the processes on the host of the node that
+/// answers. It is only a remark where `bossd --check` only warns.
+#[must_use]
+pub fn too_many_processes(status: &Status) -> Option<(Level, String)> {
+    status.member(&status.node).filter(|me| me.kind == Kind::Voter && !status.shadow)?;
+    let fence = Span::from_millis(status.timing.fence_ms);
+    let too_many = HooksConfig::check_processes(fence, status.this.processes?).err()?;
+    Some((if too_many.is_error { Degraded } else { Level::Safe }, too_many.on(&status.node)))
 }
 
 /// Returns a remark if the file of the node that answers has other members than the cluster. That is

@@ -44,6 +44,7 @@ impl Background {
                 .hooks
                 .urgent_budget(snapshot.state.timing.fence)
                 .as_millis(),
+            processes: self.processes,
             runner: self.runner.clone(),
             demotes: self.demotes.clone(),
         }
