@@ -21,7 +21,7 @@ use clap::Parser;
 #[command(name = "bench")]
 struct Arguments {
     /// Which parts to measure: failover, crowd, client, memory, cpu, traffic, disk, duties,
-    /// http, instances, observers, unwanted. The others keep their figures.
+    /// http, instances, observers, rush, unwanted. The others keep their figures.
     #[arg(long, value_delimiter = ',', value_parser = PARTS, default_values = PARTS)]
     only: Vec<String>,
     /// Which contenders take part: boss, boss-fast, keepalived, etcd, and boss-installed, which needs
@@ -158,6 +158,10 @@ fn measure(arguments: &Arguments, settings: &Settings, results: Results) -> anyh
         observers::run(settings, &mut part)?;
         kept.keep(observers::PART, part)?;
     }
+    if let Some(mut part) = begin(observers::rush::PART) {
+        observers::rush::run(settings, &mut part)?;
+        kept.keep(observers::rush::PART, part)?;
+    }
     if let Some(mut part) = begin(unwanted::PART) {
         let all = unwanted::run(settings, &mut part);
         kept.keep(unwanted::PART, part)?;
@@ -223,7 +227,7 @@ fn results_file() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("results.json")
 }
 
-const PARTS: [&str; 12] = [
+const PARTS: [&str; 13] = [
     "failover",
     "crowd",
     "client",
@@ -235,6 +239,7 @@ const PARTS: [&str; 12] = [
     "http",
     "instances",
     "observers",
+    "rush",
     "unwanted",
 ];
 const USUAL_FAMILIES: [&str; 4] = ["boss", "boss-fast", "keepalived", "etcd"];

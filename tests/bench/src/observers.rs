@@ -3,6 +3,8 @@
 //! their voter dies. They speak the real protocol, but run no hooks. All of them share one thread of this
 //! process, and everything is on loopback.
 
+pub mod rush;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -61,33 +63,14 @@ pub fn run(settings: &Settings, part: &mut Part) -> anyhow::Result<()> {
     if !settings.has("boss") {
         return Ok(());
     }
-    // For the connections. The voters inherit it.
-    let (_, most) = getrlimit(Resource::RLIMIT_NOFILE)?;
-    setrlimit(Resource::RLIMIT_NOFILE, most, most)?;
-    let mut bed = Bed::prepare_at(&harness::plan(&["alpha", "beta", "gamma"]), &places(VOTERS));
-    attach(&bed);
-    // The default of an installed bossd. Otherwise the gaps are those of the observers in this process.
-    for index in 0..VOTERS {
-        let file = bed.node(index).dir.join("node.toml");
-        let text = fs::read_to_string(&file)?;
-        fs::write(&file, text.replace("realtime = \"off\"", "realtime = \"auto\""))?;
-    }
-    bed.start_all()?;
-    let mut boss = bed.boss();
-    let log = fs::read_to_string(bed.node(0).log())?;
-    let realtime = if log.contains("runs with realtime priority") { "with" } else { "without" };
-    let configured = format!(
-        "three voters with `profile = \"lan\"` and `attach = true`, on loopback, {realtime} \
-         realtime priority"
-    );
-    part.enter(NAME.to_owned(), configured);
+    let (mut bed, mut boss) = voters(NAME, part)?;
     pass(SETTLES);
     add_gaps(&mut bed, part, GAP_BEFORE);
 
     let electors = (0..VOTERS).map(|index| bed.node(index).elector());
     let electors: Vec<Pid> = electors.collect::<Option<_>>().context("a voter does not answer")?;
     let before_kb = pss_kb(&electors);
-    let observers = Observers::prepare(&bed)?;
+    let observers = Observers::prepare(&bed, COUNT)?;
     let from_ns = boot_ns();
     let crowd = observers.start()?;
     crowd.all_attached(None);
@@ -111,6 +94,31 @@ pub fn run(settings: &Settings, part: &mut Part) -> anyhow::Result<()> {
     }
     bed.judge(Some(&boss));
     Ok(())
+}
+
+/// Starts the voters, and enters them as the contender of this name. Returns them and their boss.
+fn voters(name: &str, part: &mut Part) -> anyhow::Result<(Bed, Acting)> {
+    // For the connections. The voters inherit it.
+    let (_, most) = getrlimit(Resource::RLIMIT_NOFILE)?;
+    setrlimit(Resource::RLIMIT_NOFILE, most, most)?;
+    let mut bed = Bed::prepare_at(&harness::plan(&["alpha", "beta", "gamma"]), &places(VOTERS));
+    attach(&bed);
+    // The default of an installed bossd. Otherwise the gaps are those of the observers in this process.
+    for index in 0..VOTERS {
+        let file = bed.node(index).dir.join("node.toml");
+        let text = fs::read_to_string(&file)?;
+        fs::write(&file, text.replace("realtime = \"off\"", "realtime = \"auto\""))?;
+    }
+    bed.start_all()?;
+    let boss = bed.boss();
+    let log = fs::read_to_string(bed.node(0).log())?;
+    let realtime = if log.contains("runs with realtime priority") { "with" } else { "without" };
+    let configured = format!(
+        "three voters with `profile = \"lan\"` and `attach = true`, on loopback, {realtime} \
+         realtime priority"
+    );
+    part.enter(name.to_owned(), configured);
+    Ok((bed, boss))
 }
 
 /// The observers lose a voter: two thirds of them at first, and later all. The election must not
@@ -203,7 +211,7 @@ struct Crowd {
 
 impl Observers {
     /// Issues the certificates.
-    fn prepare(bed: &Bed) -> anyhow::Result<Self> {
+    fn prepare(bed: &Bed, count: u32) -> anyhow::Result<Self> {
         let authority = bed.dir().join("ca");
         let issue = |number: u32| {
             let name = format!("web-{number}");
@@ -216,7 +224,7 @@ impl Observers {
         Ok(Self {
             cluster: "test".to_owned(),
             text: format!("{text}\n[node]\nattach = true\n"),
-            materials: (0..COUNT).map(issue).collect::<anyhow::Result<_>>()?,
+            materials: (0..count).map(issue).collect::<anyhow::Result<_>>()?,
         })
     }
 

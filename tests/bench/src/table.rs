@@ -51,7 +51,7 @@ pub fn render(results: &Results) -> String {
         }
         text.push('\n');
     }
-    let sections: [(&str, Section); 12] = [
+    let sections: [(&str, Section); 13] = [
         (failover::PART, sections::of_failover),
         (crowd::PART, sections::of_crowd),
         (client::PART, sections::of_client),
@@ -63,6 +63,7 @@ pub fn render(results: &Results) -> String {
         (http::PART, sections::of_http),
         (instances::PART, sections::of_instances),
         (observers::PART, sections::of_observers),
+        (observers::rush::PART, sections::of_rush),
         (unwanted::PART, sections::of_unwanted),
     ];
     for (name, section) in sections {

@@ -135,6 +135,18 @@ pub(super) fn of_observers(part: &Part) -> String {
     text
 }
 
+pub(super) fn of_rush(part: &Part) -> String {
+    let mut text =
+        "## Four thousand observers at once\n\nAll of them start together, as after an outage of the \
+         network. Seconds until the last one is attached to a voter, and to two of the three. One run.\n\n"
+            .to_owned();
+    table(&mut text, part, &observers::rush::COLUMNS, |part, name, what| match what {
+        observers::FAILOVERS => spread(part, name, what, count),
+        _ => spread(part, name, what, two_places),
+    });
+    text
+}
+
 pub(super) fn of_memory(part: &Part) -> String {
     let minutes = part.median("run", "minutes").unwrap_or(f64::NAN);
     let mut text = format!(
