@@ -21,6 +21,7 @@ use tracing::{debug, error, info, warn};
 
 use super::Own;
 use super::attached::{Attached, may_have};
+use super::follow::link::INTRODUCTION;
 use super::news::{Bulletin, Editor};
 use super::security;
 use super::silence::Silence;
@@ -40,8 +41,11 @@ pub const MOST: usize = 4_096;
 const RESERVED: u64 = 512;
 /// At most 200 handshakes in a second, so that a thousand observers leave the processor to the election.
 const BETWEEN_HANDSHAKES: Duration = Duration::from_millis(5);
-/// The connections that wait for that in the kernel.
-const BACKLOG: i32 = 1_024;
+/// The connections that wait for that in the kernel. The last one must get its turn long before its observer
+/// gives up. Otherwise a crowd keeps the queue full, and every handshake comes too late.
+const BACKLOG: i32 = 256;
+const _: () =
+    assert!(BETWEEN_HANDSHAKES.as_millis() * BACKLOG as u128 <= INTRODUCTION.as_millis() / 3);
 /// How long an observer may take for its introduction, and to read what it is sent.
 const PATIENCE: Duration = Duration::from_secs(15);
 /// The pause after the system has refused a connection.

@@ -29,10 +29,10 @@ use crate::elector::peers::hello::{self, Hello};
 use crate::elector::peers::{Frame, MAX_FRAME};
 use crate::tls::TlsMaterial;
 
-/// How long a member may take to accept this observer. The next one may answer.
-const INTRODUCTION: Duration = Duration::from_secs(5);
-/// The part of that time in which its host must answer.
+/// How long the host of a member may take to answer. It does not while too many observers wait there.
 const CONNECTING: Duration = Duration::from_secs(4);
+/// How long the member may then take to accept this observer. The next one may answer.
+pub const INTRODUCTION: Duration = Duration::from_secs(5);
 /// After so many signs of life that did not come, the member counts as lost.
 const MISSED_SIGNS: u32 = 3;
 /// A member that drops an authority too has ended the connection after this time.
@@ -107,10 +107,9 @@ impl Link {
                 Vec::new()
             });
             for address in found {
-                match timeout(INTRODUCTION, Box::pin(self.attach(address, material))).await {
-                    Ok(Ok(attached)) => return Ok(attached),
-                    Ok(Err(end)) => errors.push(end),
-                    Err(_) => errors.push(End::Silent),
+                match Box::pin(self.attach(address, material)).await {
+                    Ok(attached) => return Ok(attached),
+                    Err(end) => errors.push(end),
                 }
             }
         }
@@ -194,14 +193,17 @@ pub async fn introduce(
     let stream = timeout(CONNECTING, ::store::tcp::connect(address)).await;
     let stream = stream.unwrap_or(Err(ErrorKind::TimedOut.into()));
     let stream = stream.map_err(|error| End::Unreachable(address, error))?;
-    let mut stream = TlsConnector::from(client).connect(name, stream).await?;
-    let certificate = security::certified(stream.get_ref().1)?;
-    wire::write(&mut stream, &wire::frame(kind::ATTACH, attach)).await?;
-    let answer = wire::read(&mut stream, MAX_FRAME).await?;
-    if answer.kind != kind::ATTACHED {
-        return Err(End::Refused(wire::body(&answer)?));
-    }
-    let welcome: Hello = wire::body(&answer)?;
-    hello::check(&welcome, &certificate, &own.local(ids)).map_err(End::Refused)?;
-    Ok((stream, welcome))
+    let introduction = async {
+        let mut stream = TlsConnector::from(client).connect(name, stream).await?;
+        let certificate = security::certified(stream.get_ref().1)?;
+        wire::write(&mut stream, &wire::frame(kind::ATTACH, attach)).await?;
+        let answer = wire::read(&mut stream, MAX_FRAME).await?;
+        if answer.kind != kind::ATTACHED {
+            return Err(End::Refused(wire::body(&answer)?));
+        }
+        let welcome: Hello = wire::body(&answer)?;
+        hello::check(&welcome, &certificate, &own.local(ids)).map_err(End::Refused)?;
+        Ok((stream, welcome))
+    };
+    timeout(INTRODUCTION, introduction).await.unwrap_or(Err(End::Silent))
 }
