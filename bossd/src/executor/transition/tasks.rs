@@ -202,8 +202,8 @@ impl TasksEnding {
     async fn ask(&mut self, urgent: bool) -> Option<Vec<i32>> {
         let Self { whose, epoch, worker, answers, limits } = self;
         let epoch = *epoch;
-        let time = limits.borrow().deadline.left_until_either(clock::now()).part(SHARE_OF_TASKS);
-        let time = time.min(if urgent { AT_ONCE } else { IN_ORDER });
+        let most = if urgent { AT_ONCE } else { IN_ORDER };
+        let share = share_of(limits, most);
         let order = match whose {
             TasksOf::Boss => ToWorker::EndTasksOfBoss { epoch: epoch.0, urgent },
             TasksOf::Role => ToWorker::EndTasksOfRole { epoch: epoch.0, urgent },
@@ -220,7 +220,24 @@ impl TasksEnding {
                 answer.ok()?.as_ref().map(|(_, left)| left.clone())
             }
             _ = limits.wait_for(|limit| limit.urgent && !urgent) => None,
-            _ = clock::pause(time) => None,
+            () = share => None,
+        }
+    }
+}
+
+/// Returns a wait for the worker's part of the remaining time, or for `most`. It becomes shorter with the
+/// limit, because a planned demote can become urgent at any time.
+fn share_of(limits: &watch::Receiver<DemoteLimit>, most: Span) -> impl Future<Output = ()> + use<> {
+    let (mut limits, mut end) = (limits.clone(), clock::now().plus(most));
+    async move {
+        loop {
+            let now = clock::now();
+            let left = limits.borrow_and_update().deadline.left_until_either(now);
+            end = end.earliest(now.plus(left.part(SHARE_OF_TASKS)));
+            tokio::select! {
+                _ = clock::pause(end.left_until_either(now)) => return,
+                Ok(()) = limits.changed() => {}
+            }
         }
     }
 }
@@ -233,3 +250,43 @@ const IN_ORDER: Span = Span::from_secs(3);
 const TO_READ: Span = Span::from_secs(2);
 /// A process that is killed ends within milliseconds, unless the kernel holds it.
 const AT_ONCE: Span = Span::from_millis(500);
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::net::UnixStream;
+    use std::pin::pin;
+
+    use super::*;
+    use crate::executor::worker::messages::FromWorker;
+    use crate::ipc;
+
+    #[tokio::test]
+    async fn the_wait_for_a_frozen_worker_becomes_shorter_when_the_demote_becomes_urgent() {
+        let (ours, _frozen) = UnixStream::pair().expect("a pair");
+        let (to, _) = ipc::channel::<ToWorker, FromWorker>(ours).expect("a channel");
+        let limit = |seconds, urgent| DemoteLimit {
+            deadline: clock::now().plus(Span::from_secs(seconds)),
+            urgent,
+        };
+        let ((limit_to, limits), (_answer, answers)) =
+            (watch::channel(limit(30, false)), watch::channel(None));
+        let (whose, epoch, worker) = (TasksOf::Boss, Epoch(7), WorkerOrders::over(to));
+        let mut ending = TasksEnding { whose, epoch, worker, answers, limits };
+        let mut asked = pin!(ending.ask(true));
+        tokio::select! {
+            biased;
+            _ = &mut asked => panic!("it has not waited"),
+            () = std::future::ready(()) => limit_to.send(limit(0, true)).expect("it listens"),
+        }
+        let sooner = async {
+            clock::pause(AT_ONCE.part(4)).await.expect("a timer");
+            // After a pause of this machine, the events of both timers are read first.
+            clock::pause(AT_ONCE.part(4)).await.expect("a timer");
+        };
+        tokio::select! {
+            biased;
+            left = asked => assert_eq!(left, None),
+            () = sooner => panic!("it waits for the time of the planned demote"),
+        }
+    }
+}

@@ -39,6 +39,13 @@ struct RunningWorker {
 }
 
 impl WorkerOrders {
+    #[cfg(test)]
+    pub(in crate::executor) fn over(channel: ipc::Sender<ToWorker>) -> Self {
+        let orders = Self::default();
+        orders.present.borrow_mut().to = Some(channel);
+        orders
+    }
+
     /// Sets the present worker, which has its configuration.
     pub(super) fn set(&self, worker: &WorkerProcess) {
         let mut present = self.present.borrow_mut();
