@@ -13,6 +13,7 @@ use election::Span;
 use super::environment::Environment;
 use super::lock;
 use super::network::Network;
+use super::record::remembered::ConfigSaver;
 use super::runner::Runner;
 use super::runner::direct::Direct;
 use super::runner::tree::Spared;
@@ -80,6 +81,7 @@ impl Bench {
         let spared = Spared::default();
         let (network, network_news) = Network::new(false);
         Environment {
+            saver: ConfigSaver::new(&self.path("run")),
             _lock: lock::take(&config.node.run_directory).expect("the lock is free"),
             runner: Rc::new(Runner::Direct(Direct::new(spared.clone()).expect("a thread"))),
             runner_in_use: RunnerInUse { runner: "direct".to_owned(), why: "a test".to_owned() },

@@ -17,7 +17,7 @@ use tracing::{info, warn};
 use super::error::{ExecutorError, file, system};
 use super::followers::Target;
 use super::network::{Network, NetworkConfig, NetworkNews};
-use super::record::remembered::{self, SavedConfig};
+use super::record::remembered::{self, ConfigSaver, SavedConfig};
 use super::runner::Runner;
 use super::runner::choice::{self, Circumstances};
 use super::runner::direct::Direct;
@@ -40,6 +40,7 @@ pub(super) struct Environment {
     /// The configuration files of the last successful reload.
     pub(super) reloaded: Option<Sources>,
     pub(super) host_name: String,
+    pub(super) saver: ConfigSaver,
     pub(super) runner: Rc<Runner>,
     pub(super) runner_in_use: RunnerInUse,
     pub(super) spared: Spared,
@@ -110,8 +111,9 @@ impl Environment {
             .create(&record)
             .map_err(file(&record, "bossd must be able to create its run directory"))?;
         let serving = if is_clean_up { None } else { Some(serving(&config)?) };
+        let saver = ConfigSaver::new(&config.node.run_directory);
         if !is_clean_up {
-            remembered::keep(&config.node.run_directory, &sources, &host_name);
+            saver.save(SavedConfig::of(sources.clone(), &host_name));
             // A shadow has run no clean-up.
             let is_left = |it: &PathBuf| !config.node.shadow && *it != config.node.run_directory;
             for left in remembered::earlier_run_directories(path).filter(is_left) {
@@ -139,6 +141,7 @@ impl Environment {
             sources,
             reloaded: None,
             host_name,
+            saver,
             spared,
             network,
             network_news,

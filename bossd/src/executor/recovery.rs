@@ -73,8 +73,8 @@ pub(super) async fn daemon(environment: Environment) -> Result<Daemon, ExecutorE
         machine = start();
         left_of_role
     };
-    if machine.is_idle() && left_of_role.is_empty() && !environment.is_clean_up {
-        tasks::forget(&config);
+    if !environment.is_clean_up {
+        tasks::record_start(&config, machine.is_idle() && left_of_role.is_empty());
     }
     // A clean-up starts no elector, and its demote does not wait for this.
     if (machine.is_idle() || !environment.is_clean_up)

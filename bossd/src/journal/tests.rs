@@ -237,8 +237,8 @@ const WITHOUT_KIND: &[(&str, &str, &str)] = &[
     ),
     (
         "executor/record/remembered.rs",
-        "{}: {error}: a clean-up would use the files as they are then",
-        "not required; it makes a difference only after a change of the files and a crash",
+        "{}: {error}: this is tried again before a promote",
+        "a promote that fails for it has a line of its own",
     ),
     (
         "executor/record/remembered.rs",

@@ -12,7 +12,9 @@ use tracing::{error, info, warn};
 
 use super::Daemon;
 use super::stop::Stopping;
+use crate::executor::environment::Environment;
 use crate::executor::read_anew::{NewFiles, PresentFiles, ReloadScope, read_anew};
+use crate::executor::record::remembered::SavedConfig;
 use crate::executor::record::{remembered, tasks};
 use crate::ipc::{AppliedReload, ToElector};
 use crate::{clock, journal, logging, systemd};
@@ -271,9 +273,10 @@ impl Daemon {
         if let Some(sources) = &self.environment.reloaded
             && std::mem::take(&mut self.reloads.unkept)
         {
-            let directory = self.environment.config.node.run_directory.clone();
-            let (sources, host_name) = (sources.clone(), self.environment.host_name.clone());
-            self.records.write(move || remembered::keep(&directory, &sources, &host_name));
+            let Environment { sources: started, host_name, saver, .. } = &self.environment;
+            let config = SavedConfig::of(started.clone(), host_name).after_reload(sources.clone());
+            let saver = saver.clone();
+            self.records.write(move || saver.save(config));
         }
     }
 

@@ -12,6 +12,7 @@ use tracing::{debug, error, warn};
 use super::Daemon;
 use super::stop::Stopping;
 use crate::clock;
+use crate::executor::record::remembered::NotSaved;
 use crate::ipc::{Part, ToElector, reason_text};
 use crate::memory::NotInMemory;
 use crate::{journal, sysexits};
@@ -48,6 +49,9 @@ enum NotRecorded {
     /// "Acting" is not written then.
     #[error(transparent)]
     Program(#[from] NotInMemory),
+    /// Nor then.
+    #[error(transparent)]
+    Configuration(#[from] NotSaved),
 }
 
 impl Recording {
@@ -178,14 +182,17 @@ impl Daemon {
         }
     }
 
-    /// X5: written before the first effect, and after the code for the demote is in memory.
+    /// X5: written before the first effect, and after the code and the configuration for the demote are at hand.
     fn mark_acting(&mut self, permit: Permit) {
         let (marker, in_memory) = (self.marker.clone(), self.whole_program.require(READING));
+        let saver = self.environment.saver.clone();
         let written = self.records.ask(move || {
-            let result = match in_memory() {
-                Ok(()) => marker.write_acting(permit).map_err(NotRecorded::Disk),
-                Err(why) => Err(why.into()),
+            let record = || {
+                in_memory()?;
+                saver.complete()?;
+                marker.write_acting(permit).map_err(NotRecorded::Disk)
             };
+            let result = record();
             // The record may have reached the disk despite an error.
             let says_acting = !matches!(marker.read(), Marker::Idle { .. } | Marker::Missing);
             Recorded { result, says_acting }
@@ -245,7 +252,7 @@ impl Daemon {
                 match result {
                     Ok(()) => self.run_trouble = None,
                     Err(NotRecorded::Disk(error)) => self.cannot_promote(epoch, &error.to_string()),
-                    Err(NotRecorded::Program(why)) => self.lacks_program(epoch, &why),
+                    Err(why) => self.could_not_demote(epoch, &why),
                 }
             }
             Some(Recording::Idle { epoch, .. }) => match result {
@@ -284,7 +291,7 @@ impl Daemon {
     }
 
     /// A node that could not demote in time must have no effect, so the promote fails.
-    fn lacks_program(&mut self, epoch: Epoch, why: &NotInMemory) {
+    fn could_not_demote(&mut self, epoch: Epoch, why: &NotRecorded) {
         error!(message_id = journal::PROMOTE_FAILED, "not promoting: {why}");
         self.refuse_promote(epoch, why.to_string());
     }

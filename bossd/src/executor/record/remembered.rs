@@ -6,7 +6,7 @@ use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
-use std::sync::mpsc;
+use std::sync::{Arc, Mutex, PoisonError, mpsc};
 use std::thread;
 use std::time::Duration;
 
@@ -45,6 +45,10 @@ pub(crate) struct SavedConfig {
     /// after a restart. Older versions did not write it.
     #[serde(default)]
     run_directory: Option<PathBuf>,
+    /// The files of the start, if `sources` are those of a reload. They have the values that only a
+    /// restart changes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    started: Option<Sources>,
     /// The files of a reload since the promote. Only their `on-fence-failure` counts.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     reloaded: Option<Sources>,
@@ -53,20 +57,29 @@ pub(crate) struct SavedConfig {
 impl SavedConfig {
     /// For files that no daemon has saved.
     pub(crate) fn of(sources: Sources, host_name: &str) -> Self {
-        Self { sources, host_name: host_name.to_owned(), run_directory: None, reloaded: None }
+        let host_name = host_name.to_owned();
+        Self { sources, host_name, run_directory: None, started: None, reloaded: None }
+    }
+
+    /// For a daemon with these files that has reloaded the `present` ones.
+    pub(crate) fn after_reload(self, present: Sources) -> Self {
+        Self { started: Some(self.sources), sources: present, ..self }
     }
 
     /// Returns the configuration for a clean-up.
     pub(crate) fn parse(&self) -> Result<Config, ConfigError> {
-        let mut config = config::parse_kept(&self.sources, &self.host_name)?;
+        let parse = |sources| config::parse_kept(sources, &self.host_name);
+        let mut config = parse(&self.sources)?;
+        if let Some(Ok(first)) = self.started.as_ref().map(parse) {
+            config = first.reloaded(&config).0;
+        }
         if let Some(directory) = &self.run_directory {
             let named = std::mem::replace(&mut config.node.run_directory, directory.clone());
             if config.control.socket == named.join(CONTROL_SOCKET) {
                 config.control.socket = directory.join(CONTROL_SOCKET);
             }
         }
-        let reloaded = self.reloaded.as_ref().map(|it| config::parse_kept(it, &self.host_name));
-        if let Some(Ok(reloaded)) = reloaded {
+        if let Some(Ok(reloaded)) = self.reloaded.as_ref().map(parse) {
             config.hooks.on_fence_failure = reloaded.hooks.on_fence_failure;
         }
         Ok(config)
@@ -74,13 +87,44 @@ impl SavedConfig {
 }
 
 /// Saves the configuration of this daemon. Without fsync, because a reboot empties the run
-/// directory.
-pub(crate) fn keep(run_directory: &Path, sources: &Sources, host_name: &str) {
-    let kept = SavedConfig::of(sources.clone(), host_name);
-    let kept = SavedConfig { run_directory: Some(run_directory.to_owned()), ..kept };
-    if let Err(error) = write(run_directory, &kept) {
-        let path = run_directory.join(FILE);
-        warn!("{}: {error}: a clean-up would use the files as they are then", path.display());
+/// directory. Its methods can wait for a disk.
+#[derive(Debug, Clone)]
+pub(crate) struct ConfigSaver {
+    run_directory: PathBuf,
+    /// What could not be written. A clean-up would find an earlier configuration in its place.
+    unsaved: Arc<Mutex<Option<SavedConfig>>>,
+}
+
+/// Why a clean-up would not find the configuration in use.
+#[derive(Debug, thiserror::Error)]
+#[error("{} cannot be written, and a clean-up would need it: {error}", path.display())]
+pub(crate) struct NotSaved {
+    path: PathBuf,
+    error: io::Error,
+}
+
+impl ConfigSaver {
+    pub(crate) fn new(run_directory: &Path) -> Self {
+        Self { run_directory: run_directory.to_owned(), unsaved: Arc::default() }
+    }
+
+    pub(crate) fn save(&self, config: SavedConfig) {
+        let config = SavedConfig { run_directory: Some(self.run_directory.clone()), ..config };
+        *self.unsaved.lock().unwrap_or_else(PoisonError::into_inner) = Some(config);
+        if let Err(NotSaved { path, error }) = self.complete() {
+            warn!("{}: {error}: this is tried again before a promote", path.display());
+        }
+    }
+
+    /// Writes what [`Self::save`] could not write. Nothing may be promoted if this fails.
+    pub(crate) fn complete(&self) -> Result<(), NotSaved> {
+        let mut unsaved = self.unsaved.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(config) = &*unsaved {
+            let not_saved = |error| NotSaved { path: self.run_directory.join(FILE), error };
+            write(&self.run_directory, config).map_err(not_saved)?;
+        }
+        *unsaved = None;
+        Ok(())
     }
 }
 
@@ -239,6 +283,10 @@ mod tests {
     const CLUSTER: &str =
         "[cluster]\nname = \"web\"\n[[member]]\nname = \"alpha\"\naddress = \"127.0.0.1:26771\"\n";
 
+    fn keep(run_directory: &Path, sources: &Sources, host_name: &str) {
+        ConfigSaver::new(run_directory).save(SavedConfig::of(sources.clone(), host_name));
+    }
+
     fn files(directory: &Path, hooks: &str) -> PathBuf {
         let node = format!("[node]\nrun-directory = \"run\"\n[hooks]\ndirectory = \"{hooks}\"\n");
         fs::create_dir_all(directory.join("run")).expect("a directory");
@@ -276,6 +324,21 @@ mod tests {
         assert_eq!(config.node.run_directory, in_use);
         assert!(config.control.socket.starts_with(&in_use));
         assert!(config.hooks.directory.ends_with("two"));
+    }
+
+    #[test]
+    fn a_reload_changes_only_what_needs_no_restart() {
+        let home = tempfile::tempdir().expect("a directory");
+        let path = files(home.path(), "one");
+        let started = SavedConfig::of(config::read(&path).expect("it is there"), "alpha");
+        let node = "[node]\nstate-directory = \"/new\"\n[hooks]\ndirectory = \"two\"\n";
+        fs::write(home.path().join("node.toml"), node).expect("writable");
+        let run = home.path().join("run");
+        ConfigSaver::new(&run)
+            .save(started.after_reload(config::read(&path).expect("it is there")));
+        let config = load(&run, &path, "alpha").expect("it was kept").parse().expect("valid");
+        assert!(config.hooks.directory.ends_with("two"));
+        assert_ne!(config.node.state_directory, Path::new("/new"));
     }
 
     #[test]

@@ -1,7 +1,6 @@
 //! Tells a clean-up which kinds of tasks may run. It searches for them only then. Its saved configuration
-//! does not say enough: that of the promote stays until the demote, and is replaced before the tasks of a
-//! role have ended. So a reload that adds the first task of a kind, or removes the last one, is recorded
-//! before it is applied.
+//! does not say enough: that of the promote stays until the demote, and the next one can be saved while a
+//! task is left. So each start records its kinds, and so does a reload before it is applied.
 
 use std::io;
 
@@ -11,10 +10,7 @@ use crate::executor::runner::tree::orphans::TasksOf;
 
 /// Records the kinds that only one of the two configurations has. This can wait for a disk.
 pub(in crate::executor) fn record_reload(before: &Config, after: &Config) -> io::Result<()> {
-    let kinds = [TasksOf::Boss, TasksOf::Role].into_iter();
-    let changed = kinds.filter(|whose| whose.are_in(before) != whose.are_in(after));
-    let lines: Vec<_> = changed.map(|whose| line(whose).to_owned()).collect();
-    if lines.is_empty() { Ok(()) } else { record(before).add(&lines) }
+    add(before, |whose| whose.are_in(before) != whose.are_in(after))
 }
 
 /// Returns whether the last run may have left such tasks.
@@ -22,10 +18,19 @@ pub(in crate::executor) fn may_be_left(config: &Config, whose: TasksOf) -> bool 
     whose.are_in(config) || record(config).read().iter().any(|it| it == line(whose))
 }
 
-/// For a start that has found nothing of the last run.
-pub(in crate::executor) fn forget(config: &Config) {
-    // A record that stays causes only a further search.
-    let _ = record(config).forget();
+/// Records the kinds of a start. The earlier ones stay, unless it has found `nothing_left` of the last run.
+pub(in crate::executor) fn record_start(config: &Config, nothing_left: bool) {
+    // After an error, the saved configuration has these kinds, and the earlier ones cause only a search.
+    if nothing_left {
+        let _ = record(config).forget();
+    }
+    let _ = add(config, |whose| whose.are_in(config));
+}
+
+fn add(config: &Config, which: impl Fn(&TasksOf) -> bool) -> io::Result<()> {
+    let kinds = [TasksOf::Boss, TasksOf::Role].into_iter().filter(which);
+    let lines: Vec<_> = kinds.map(|whose| line(whose).to_owned()).collect();
+    if lines.is_empty() { Ok(()) } else { record(config).add(&lines) }
 }
 
 fn record(config: &Config) -> Record {
@@ -64,7 +69,7 @@ mod tests {
     }
 
     #[test]
-    fn a_kind_that_a_reload_has_added_or_removed_counts_until_it_is_forgotten() {
+    fn a_kind_counts_until_a_start_without_it_finds_nothing_left() {
         let run = tempfile::tempdir().expect("a directory");
         let [none, of_boss, of_role] =
             ["always", "boss", "role:green"].map(|when| with_tasks(run.path(), &[when]));
@@ -74,8 +79,10 @@ mod tests {
         assert_eq!(left(&none), [true, false]);
         record_reload(&of_role, &none).expect("writable");
         assert_eq!(left(&none), [true, true]);
-        forget(&none);
-        assert_eq!(left(&none), [false, false]);
+        record_start(&of_boss, false);
+        assert_eq!(left(&none), [true, true]);
+        record_start(&of_boss, true);
+        assert_eq!(left(&none), [true, false]);
     }
 
     #[test]

@@ -1,6 +1,8 @@
 //! Reloads the configuration of a running cluster: which changes take effect, what is reported, and
 //! that an error anywhere changes nothing.
 
+mod crashes;
+
 use std::ffi::OsString;
 use std::fs;
 use std::net::UdpSocket;
@@ -21,7 +23,6 @@ use nix::sys::signal::{Signal, kill};
 use nix::sys::stat::Mode;
 use nix::unistd::mkfifo;
 
-use crate::keepalived::write_script;
 use crate::{three, with_script};
 
 /// Reloads the files of a node, and returns the result.
@@ -235,34 +236,6 @@ fn a_boss_whose_hook_directory_changes_demotes_with_its_old_hooks() {
     // The witness in the old directory must have been demoted, or the judge would find two bosses.
     let effects = bed.judge(Some(&after));
     assert!(effects.iter().any(|effect| effect.node == boss.name), "{effects:?}");
-}
-
-#[test]
-fn a_boss_that_is_killed_after_a_reload_is_cleaned_up_by_the_scripts_that_it_was_promoted_with() {
-    let mut bed = Bed::prepare(&three());
-    for index in 0..3 {
-        let node = bed.node(index);
-        let script = node.dir.join("notify.sh");
-        write_script(&script, "#!/bin/sh\necho \"$3\" >>\"$0.log\"\n");
-        let section = format!("[keepalived]\nnotify = \"{}\"\n", script.display());
-        let file = node_toml(&bed, index);
-        let text = fs::read_to_string(&file).expect("read") + &section;
-        fs::write(&file, text).expect("written");
-    }
-    bed.start_all().expect("started");
-    let boss = bed.boss();
-    let node = bed.node(boss.index).dir.clone();
-    let told = || fs::read_to_string(node.join("notify.sh.log")).unwrap_or_default();
-    until("it is told MASTER", || told().ends_with("MASTER\n").then_some(()));
-    let line = format!("notify = \"{}\"\n", node.join("notify.sh").display());
-    edit(&node_toml(&bed, boss.index), &line, "");
-    assert_eq!(effects(&reload(&bed, boss.index)), [("keepalived.notify", Effect::Taken)]);
-
-    let executor = bed.node(boss.index).executor().expect("it runs");
-    kill(executor, Signal::SIGKILL).expect("killed");
-    until("the script is told that it is over", || told().ends_with("BACKUP\n").then_some(()));
-    let after = bed.boss_after(&boss);
-    bed.judge(Some(&after));
 }
 
 #[test]

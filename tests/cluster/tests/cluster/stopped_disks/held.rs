@@ -60,25 +60,48 @@ fn a_held_executor_that_is_killed_before_it_promotes_holds_up_no_other_boss() {
 /// X2: the task goes on with its system call when the disk answers.
 #[test]
 fn a_stand_in_does_not_overlook_a_held_task_of_an_earlier_bossd() {
-    const SURVIVED: &str = "hooks of the last run have survived SIGKILL";
+    let Some((mut bed, disk)) = crashed_with_a_held_task("a_stand_in_does_not_overlook") else {
+        return;
+    };
+    bed.start_node(0).expect("started");
+    is_found(&bed, 1);
+    kill(bed.node(0).executor().expect("it runs"), Signal::SIGKILL).expect("ours");
+    is_found(&bed, 2);
+    disk.set_content_stalled(false);
+}
+
+#[test]
+fn a_start_does_not_overlook_a_held_task_that_its_file_no_longer_has() {
+    let Some((mut bed, disk)) = crashed_with_a_held_task("a_start_does_not_overlook") else {
+        return;
+    };
+    let file = bed.node(0).dir.join("node.toml");
+    let text = fs::read_to_string(&file).expect("it is there");
+    fs::write(&file, text.split_once("[[task]]").expect("it has one").0).expect("ours");
+    bed.start_node(0).expect("started");
+    // First by a clean-up with the earlier file.
+    is_found(&bed, 2);
+    disk.set_content_stalled(false);
+}
+
+/// Returns a boss of which only a task is left. That has no environment, and waits for the disk.
+fn crashed_with_a_held_task(test: &str) -> Option<(Bed, StallingDisk)> {
     let mut bed = Bed::prepare(&harness::plan(&["alpha"]));
     let home = bed.node(0).dir.clone();
-    let disk = match StallingDisk::mount(&home.join("disk"), &[("data", "")]) {
-        Ok(disk) => disk,
-        Err(why) => return println!("SKIPPED a_stand_in_does_not_overlook_a_held_task: {why}"),
-    };
+    let disk = StallingDisk::mount(&home.join("disk"), &[("data", "")]);
+    let disk = disk.inspect_err(|why| println!("SKIPPED {test}: {why}")).ok()?;
+    disk.set_content_stalled(true);
     let (data, pid) = (disk.path("data"), home.join("task"));
-    let script = format!("echo $$ >{}; exec cat {}", pid.display(), data.display());
+    let script = format!("echo $$ >{}; exec env -i /bin/cat {}", pid.display(), data.display());
     let run = format!("run = [\"/bin/sh\", \"-c\", \"{script}\"]");
     let file = OpenOptions::new().append(true).open(home.join("node.toml"));
     writeln!(file.expect("there"), "[[task]]\nname = \"copy\"\nevery = \"100ms\"\n{run}")
         .expect("writable");
-    disk.set_content_stalled(true);
     bed.start_all().expect("started");
     let task = until("the task", || wrote(&bed, 0, "task").pop()?.parse().ok().map(Pid::from_raw));
     until("its request", || (disk.waiting() > 0).then_some(()));
     let mut of_bossd = bed.node(0).processes();
-    of_bossd.retain(|pid| *pid != task);
+    of_bossd.remove(&task);
     // None of them may react to the end of another one.
     for signal in [Signal::SIGSTOP, Signal::SIGKILL] {
         for pid in &of_bossd {
@@ -86,17 +109,18 @@ fn a_stand_in_does_not_overlook_a_held_task_of_an_earlier_bossd() {
         }
     }
     bed.gone(0);
-    bed.start_node(0).expect("started");
-    bed.logged(0, SURVIVED);
+    Some((bed, disk))
+}
 
-    kill(bed.node(0).executor().expect("it runs"), Signal::SIGKILL).expect("ours");
+/// Waits until this number of searches have found the task. No demote may succeed meanwhile.
+fn is_found(bed: &Bed, times: usize) {
     let read = |file: &Path| fs::read_to_string(file).expect("it is there");
-    until("the search of the stand-in", || {
-        let marker = read(&home.join("run/acting"));
+    until("a search that finds the task", || {
+        let marker = read(&bed.node(0).dir.join("run/acting"));
         assert!(!marker.contains("idle"), "the task is still there: {marker}");
-        (read(&bed.node(0).log()).matches(SURVIVED).count() > 1).then_some(())
+        let log = read(&bed.node(0).log());
+        (log.matches("of the last run have survived SIGKILL").count() >= times).then_some(())
     });
-    disk.set_content_stalled(false);
 }
 
 /// Stalls the disk with the configuration of alpha. Returns its executor, with a thread that waits for it.
