@@ -6,6 +6,7 @@
 
 mod answers;
 mod give_way;
+mod knowledge;
 mod lead;
 mod node;
 mod proxy;

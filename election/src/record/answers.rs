@@ -8,7 +8,8 @@ use crate::moment::{Moment, Span};
 use crate::mutant::Mutant;
 use crate::node::{Mode, Node};
 
-use super::proxy::{Cover, Failures, Found, Known, Outstanding, Proxy, Purpose, Seen};
+use super::knowledge::{Cover, Failures, Found, Known, Outstanding, Purpose, Seen};
+use super::proxy::Proxy;
 use super::{Record, StoreAnswer, Tag};
 
 /// For how long a failed write counts although reads succeed. Some stores let a server only read.

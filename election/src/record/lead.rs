@@ -11,7 +11,8 @@ use crate::node::{Mode, Node};
 
 use super::Record;
 use super::answers::WRITE_FAILED;
-use super::proxy::{Found, Proxy, Purpose};
+use super::knowledge::{Found, Purpose};
+use super::proxy::Proxy;
 
 /// N8: how long the others have to answer again before the record is released.
 const SETTLE: Span = Span::from_secs(3);

@@ -1,5 +1,4 @@
-//! The proxy of one server: what it knows of the record, and its requests to the store (N1). What their
-//! answers change is in `answers`.
+//! The proxy of one server, and its requests to the store (N1). What their answers change is in `answers`.
 
 use std::collections::VecDeque;
 
@@ -11,8 +10,9 @@ use crate::mutant::Mutant;
 use crate::node::{Mode, Node};
 use crate::ready::Effect;
 
+use super::knowledge::{Cover, Failures, Found, Known, Outstanding, Purpose, Seen, SentWrite};
 use super::votes::{AskedPreVote, AskedVote, OTHERS_FIRST};
-use super::{Record, RecordNews, RecordPromise, StoreOrder, StoreRequest, StoreView, Tag};
+use super::{Record, RecordNews, RecordPromise, StoreOrder, StoreRequest, StoreView};
 
 /// The proxy advances at least this often.
 const LONGEST_REST: Span = Span::from_secs(1);
@@ -87,79 +87,6 @@ pub struct Proxy {
     pub(super) failures: Failures,
     /// N7: whether both servers had a vote and were connected at the last look.
     was_whole: bool,
-}
-
-/// The requests that have failed since the last answer.
-#[derive(Clone, Copy, Default)]
-pub(super) struct Failures {
-    pub count: u32,
-    pub last: Moment,
-    /// One of them was a write. A read that succeeds does not end them then.
-    pub of_write: bool,
-    /// N1: the store has refused a write although the record had not changed.
-    pub refuses_condition: bool,
-}
-
-/// The last record that was seen.
-#[derive(Clone, Copy)]
-pub(super) struct Seen {
-    pub life: Incarnation,
-    pub count: u64,
-    pub nonce: u64,
-    pub term: Term,
-}
-
-/// What the last answer showed.
-pub(super) enum Found {
-    Unknown,
-    Missing,
-    /// Something that is no record of this cluster. Without a tag it must not be replaced.
-    Strange(Option<Tag>),
-    Record(Known),
-}
-
-pub(super) struct Known {
-    pub tag: Tag,
-    pub record: Record,
-    /// N2: the record has not changed since then.
-    pub since: Moment,
-}
-
-pub(super) struct Outstanding {
-    pub id: u64,
-    pub sent: Moment,
-    /// It is given up after this time.
-    pub patience: Span,
-    pub write: Option<(Purpose, Record)>,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Purpose {
-    /// N3: the vote in this term.
-    Vote(Term),
-    /// N4: the promise to the leader of this term.
-    Promise(Term),
-    /// N8, and the hourly write: the leader needs no promise.
-    Release,
-    /// N9: a new life of the record.
-    Begin,
-}
-
-pub(super) struct SentWrite {
-    pub nonce: u64,
-    pub sent: Moment,
-    pub purpose: Purpose,
-}
-
-#[derive(Clone, Copy)]
-pub(super) struct Cover {
-    /// The life of the record that has made the promise.
-    pub life: Incarnation,
-    pub term: Term,
-    /// Over when either clock has reached it.
-    pub until: Moment,
-    /// When the write left that made the promise.
-    pub sent: Moment,
 }
 
 impl Proxy {

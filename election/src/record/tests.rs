@@ -12,7 +12,7 @@ use crate::ready::Ready;
 use crate::status::Standing;
 use crate::timing::{Profile, Timing};
 
-use super::proxy::Purpose;
+use super::knowledge::Purpose;
 use super::{Proxy, Record, RecordPromise, StoreAnswer, StoreOrder, StoreRequest, Tag};
 
 const CLUSTER: ClusterId = ClusterId(1);

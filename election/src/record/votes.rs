@@ -6,7 +6,8 @@ use crate::moment::{Moment, Span};
 use crate::mutant::Mutant;
 use crate::node::{Mode, Node};
 
-use super::proxy::{Found, Proxy, Purpose};
+use super::knowledge::{Found, Purpose};
+use super::proxy::Proxy;
 
 /// How long the other voters are waited for before a vote is written. Each write costs a release.
 pub(super) const OTHERS_FIRST: Span = Span::from_millis(30);
