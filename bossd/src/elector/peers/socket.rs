@@ -356,7 +356,8 @@ mod tests {
                 let mut buffers = room.each_mut().map(|it| IoSliceMut::new(it.as_mut_slice()));
                 socket.poll_recv(context, &mut buffers, &mut facts)
             });
-            let count = count.await.expect("they came");
+            let count = tokio::time::timeout(Duration::from_secs(20), count).await;
+            let count = count.expect("Linux sends them since 4.18").expect("they came");
             lengths.extend(facts[..count].iter().map(|packet| packet.len));
         }
         assert_eq!(lengths, [PACKET; 3]);
