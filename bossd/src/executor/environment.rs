@@ -111,6 +111,9 @@ impl Environment {
             .create(&record)
             .map_err(file(&record, "bossd must be able to create its run directory"))?;
         let serving = if is_clean_up { None } else { Some(serving(&config)?) };
+        let spared = Spared::default();
+        let (runner, runner_in_use) = runner(&config, &spared, is_clean_up)?;
+        // After all that can fail: the clean-up of a failed start needs the earlier configuration.
         let saver = ConfigSaver::new(&config.node.run_directory);
         if !is_clean_up {
             saver.save(SavedConfig::of(sources.clone(), &host_name));
@@ -125,8 +128,6 @@ impl Environment {
                 warn!("{clash}");
             }
         }
-        let spared = Spared::default();
-        let (runner, runner_in_use) = runner(&config, &spared, is_clean_up)?;
         let target = Target::of_instance(&config).map(Rc::new);
         let stand_in =
             serving.as_ref().map(|serving| StandIn::new(&config, path, &spared, &serving.starter));

@@ -245,9 +245,10 @@ impl Daemon {
         self.health.set_config(&config);
         self.process_count.hurry(clock::now());
         self.environment.config = config;
-        self.environment.reloaded = Some(anew.sources);
+        let Environment { reloaded, sources, .. } = &mut self.environment;
+        self.reloads.unkept |= anew.sources != *reloaded.as_ref().unwrap_or(sources);
+        *reloaded = Some(anew.sources);
         self.configure_worker();
-        self.reloads.unkept = true;
         if self.machine.borrow().is_idle() || self.promote_waits() {
             self.keep_configuration();
         } else if let Some(sources) =

@@ -185,11 +185,12 @@ impl Daemon {
     /// X5: written before the first effect, and after the code and the configuration for the demote are at hand.
     fn mark_acting(&mut self, permit: Permit) {
         let (marker, in_memory) = (self.marker.clone(), self.whole_program.require(READING));
-        let saver = self.environment.saver.clone();
+        // A shadow has nothing to demote.
+        let saver = (!self.environment.config.node.shadow).then(|| self.environment.saver.clone());
         let written = self.records.ask(move || {
             let record = || {
                 in_memory()?;
-                saver.complete()?;
+                saver.map_or(Ok(()), |saver| saver.complete())?;
                 marker.write_acting(permit).map_err(NotRecorded::Disk)
             };
             let result = record();

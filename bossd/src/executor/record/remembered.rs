@@ -71,7 +71,12 @@ impl SavedConfig {
         let parse = |sources| config::parse_kept(sources, &self.host_name);
         let mut config = parse(&self.sources)?;
         if let Some(Ok(first)) = self.started.as_ref().map(parse) {
+            let state = config.cluster.state.clone();
             config = first.reloaded(&config).0;
+            // The daemon has had the members and the timing of the cluster, which are probably the newer ones.
+            if state.members.find(&config.node.name).is_some() {
+                config.cluster.state = state;
+            }
         }
         if let Some(directory) = &self.run_directory {
             let named = std::mem::replace(&mut config.node.run_directory, directory.clone());
@@ -211,7 +216,11 @@ pub(crate) fn has_left_other(path: &Path) -> bool {
     // No hook depends on the member's own address.
     let sources = Sources { own_address: kept.sources.own_address.clone(), ..sources };
     let present = NodeBasics::of(&sources, &host_name).map(|me| me.run_directory);
-    let is_same = (kept.sources, kept.host_name) == (sources, host_name)
+    // A reload has saved the present files, but has not applied all of them.
+    let waits = |new: Config| config.reloaded(&new).1.iter().any(|it| it.restart.is_some());
+    let is_applied = !config::parse_kept(&sources, &host_name).is_ok_and(waits);
+    let is_same = is_applied
+        && (kept.sources, kept.host_name) == (sources, host_name)
         && present.as_ref() == Some(&config.node.run_directory);
     may_be_active(&config.node.record_directory()) && !is_same
 }
@@ -333,12 +342,15 @@ mod tests {
         let started = SavedConfig::of(config::read(&path).expect("it is there"), "alpha");
         let node = "[node]\nstate-directory = \"/new\"\n[hooks]\ndirectory = \"two\"\n";
         fs::write(home.path().join("node.toml"), node).expect("writable");
+        let beta = "[[member]]\nname = \"beta\"\naddress = \"127.0.0.1:26772\"\n";
+        fs::write(&path, [CLUSTER, beta].concat()).expect("writable");
         let run = home.path().join("run");
         ConfigSaver::new(&run)
             .save(started.after_reload(config::read(&path).expect("it is there")));
         let config = load(&run, &path, "alpha").expect("it was kept").parse().expect("valid");
         assert!(config.hooks.directory.ends_with("two"));
         assert_ne!(config.node.state_directory, Path::new("/new"));
+        assert_eq!(config.cluster.state.members.iter().count(), 2, "the hooks were told of beta");
     }
 
     #[test]

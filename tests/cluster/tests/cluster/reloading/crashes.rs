@@ -4,7 +4,7 @@ use std::fs;
 use std::path::PathBuf;
 
 use control::reload::Effect;
-use harness::{Acting, Bed, until};
+use harness::{Acting, Bed, Line, until};
 use nix::sys::signal::{Signal, kill};
 
 use super::{edit, effects, node_toml, reload};
@@ -52,15 +52,33 @@ fn a_boss_that_is_killed_after_a_reload_is_cleaned_up_by_the_scripts_that_it_was
     is_told(&bed, boss.index, "BACKUP");
 }
 
-#[test]
-fn a_value_that_waits_for_a_restart_does_not_reach_the_clean_up() {
+/// Returns a boss that has reloaded a runner with which bossd cannot start.
+fn with_an_unusable_runner() -> (Bed, Acting) {
     let mut bed = Bed::start(&three());
     let index = (bed.boss().index + 1) % 3;
     // It is not possible without systemd.
     edit(&node_toml(&bed, index), "runner = \"direct\"", "runner = \"systemd\"");
     assert_eq!(effects(&reload(&bed, index)), [("hooks.runner", Effect::Restart)]);
     let boss = bed.make_boss(index);
+    (bed, boss)
+}
+
+#[test]
+fn a_value_that_waits_for_a_restart_does_not_reach_the_clean_up() {
+    let (mut bed, boss) = with_an_unusable_runner();
     crashes(&mut bed, &boss);
+}
+
+#[test]
+fn a_start_that_fails_for_such_a_value_demotes_with_the_earlier_one() {
+    let (mut bed, boss) = with_an_unusable_runner();
+    bed.node_mut(boss.index).kill_host();
+    // It ends again.
+    drop(bed.start_node(boss.index));
+    let is_its_demote = |line: &Line| {
+        line.node == boss.name && line.event == "demote" && line.epoch == Some(boss.epoch)
+    };
+    until("its demote", || bed.lines().iter().any(is_its_demote).then_some(()));
 }
 
 #[test]
