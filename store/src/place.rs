@@ -168,7 +168,7 @@ impl Place {
         if program.iter().any(|word| has_password(word)) {
             return Err(
                 "an argument of the program has a password, but the status and the HTTP page \
-                        show the address: let the program read it from a file"
+                 show the address: let the program read it from a file"
                     .to_owned(),
             );
         }

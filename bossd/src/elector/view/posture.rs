@@ -114,7 +114,7 @@ pub fn judge(status: &Status) -> Posture {
     found.extend(of_this_node(status));
     found.extend(ends(status).into_iter().map(|end| (Level::Degraded, end.text)));
     found.extend(this_node::other_members(status).map(|text| (Level::Safe, text)));
-    found.extend(too_many_processes(status));
+    found.extend(too_many_processes(status).filter(|(level, _)| *level == Level::Safe));
     // There can be hundreds, and the views show only the first reasons.
     found.extend(of_observers);
 

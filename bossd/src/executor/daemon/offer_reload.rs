@@ -14,8 +14,8 @@ use super::Daemon;
 use super::stop::Stopping;
 use crate::executor::environment::Environment;
 use crate::executor::read_anew::{NewFiles, PresentFiles, ReloadScope, read_anew};
-use crate::executor::record::remembered::SavedConfig;
-use crate::executor::record::{remembered, tasks};
+use crate::executor::record::remembered::{self, SavedConfig};
+use crate::executor::record::tasks;
 use crate::ipc::{AppliedReload, ToElector};
 use crate::{clock, journal, logging, systemd};
 

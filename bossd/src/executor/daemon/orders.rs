@@ -49,7 +49,7 @@ enum NotRecorded {
     /// "Acting" is not written then.
     #[error(transparent)]
     Program(#[from] NotInMemory),
-    /// Nor then.
+    /// "Acting" is not written then either.
     #[error(transparent)]
     Configuration(#[from] NotSaved),
 }
@@ -182,7 +182,7 @@ impl Daemon {
         }
     }
 
-    /// X5: written before the first effect, and after the code and the configuration for the demote are at hand.
+    /// X5: written before the first effect, and when the demote has its code and its configuration.
     fn mark_acting(&mut self, permit: Permit) {
         let (marker, in_memory) = (self.marker.clone(), self.whole_program.require(READING));
         // A shadow has nothing to demote.
@@ -253,7 +253,7 @@ impl Daemon {
                 match result {
                     Ok(()) => self.run_trouble = None,
                     Err(NotRecorded::Disk(error)) => self.cannot_promote(epoch, &error.to_string()),
-                    Err(why) => self.could_not_demote(epoch, &why),
+                    Err(why) => self.lacks_means_to_demote(epoch, &why),
                 }
             }
             Some(Recording::Idle { epoch, .. }) => match result {
@@ -292,7 +292,7 @@ impl Daemon {
     }
 
     /// A node that could not demote in time must have no effect, so the promote fails.
-    fn could_not_demote(&mut self, epoch: Epoch, why: &NotRecorded) {
+    fn lacks_means_to_demote(&mut self, epoch: Epoch, why: &NotRecorded) {
         error!(message_id = journal::PROMOTE_FAILED, "not promoting: {why}");
         self.refuse_promote(epoch, why.to_string());
     }

@@ -13,7 +13,6 @@ use tracing::warn;
 use super::sequence::DemoteLimit;
 use super::{Transitions, pipes};
 use crate::clock;
-use crate::config::TaskTime;
 use crate::executor::runner::Runner;
 use crate::executor::runner::survivors::Survivors;
 use crate::executor::runner::tree::orphans::TasksOf;
@@ -62,8 +61,7 @@ impl Transitions {
 
     /// Remembers that tasks of the boss run, if there are any. A reload can add the first one.
     pub(super) fn expect_tasks(&self) {
-        let has_any = self.config.tasks.iter().any(|task| task.when == TaskTime::Boss);
-        if has_any && self.promoted.is_some() {
+        if TasksOf::Boss.are_in(&self.config) && self.promoted.is_some() {
             self.tasks.may_run.set(true);
         }
     }
