@@ -92,17 +92,17 @@ fn take(directory: &Path) -> Option<Epoch> {
     (is_ours && is_waited_for && Epoch(declaration.epoch) == epoch).then_some(epoch)
 }
 
-/// Returns whether no process of a promote can act any more, and logs those that can.
+/// Returns whether no process of a promote or a task can act any more, and logs those that can.
 #[allow(clippy::disallowed_methods, reason = "the caller is a thread")]
 fn can_be_true(survivors: &Survivors) -> bool {
     survivors.look();
-    let held = survivors.known_of_promote();
+    let held = survivors.known_of_job();
     if !held.is_empty() {
         warn!(
             message_id = journal::HOOK_SURVIVES,
-            "--by-hand is refused: processes of promote hooks have survived SIGKILL, and can act \
-             when the kernel lets them continue: {held:?} (see ps -l). Repair what they wait for, or \
-             reboot this server"
+            "--by-hand is refused: processes of promote hooks or tasks have survived SIGKILL, and \
+             can act when the kernel lets them continue: {held:?} (see ps -l). Repair what they wait \
+             for, or reboot this server"
         );
     }
     held.is_empty()
@@ -143,8 +143,8 @@ pub fn run(path: &Path) -> u8 {
         Ok(false) => {
             eprintln!(
                 "bossd did not accept this: it is the boss, it is still demoting by itself, or a \
-                 promote hook has survived SIGKILL. See `bossctl status` and the log. To make the boss \
-                 demote, use `bossctl resign`."
+                 promote hook or a task has survived SIGKILL. See `bossctl status` and the log. To make \
+                 the boss demote, use `bossctl resign`."
             );
             sysexits::BUSY
         }

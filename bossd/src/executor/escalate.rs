@@ -24,6 +24,7 @@ use super::transition::Outcome;
 use super::transition::addresses::removed_by;
 use super::transition::outcome::Step;
 use super::transition::sequence::{DemoteLimit, DemoteOutcome, run_demote};
+use super::transition::tasks::TasksOfBoss;
 use crate::clock;
 use crate::config::{Config, OnFenceFailure};
 use crate::hooks::directory::{Hook, HookKind};
@@ -41,6 +42,8 @@ pub(super) struct Emergency {
     pub(super) network: Network,
     /// Something was promoted since this host booted, so a reboot would end it.
     pub(super) acted_since_boot: bool,
+    /// Ends the tasks of the boss. The demote may not have done that yet.
+    pub(super) tasks: TasksOfBoss,
 }
 
 /// Runs the escalation and reports [`Outcome::Escalated`].
@@ -49,7 +52,7 @@ pub(super) async fn run(
     spared: Spared,
     outcomes: mpsc::UnboundedSender<Outcome>,
 ) {
-    let Emergency { facts, config, limit, runner, network, acted_since_boot } = emergency;
+    let Emergency { facts, config, limit, runner, network, acted_since_boot, tasks } = emergency;
     let epoch = Epoch(facts.epoch.unwrap_or_default());
     let ended = match &config.hooks.on_fence_failure {
         // The alarm was already raised, and nothing else is tried.
@@ -57,6 +60,7 @@ pub(super) async fn run(
         OnFenceFailure::StopUnits { timeout } => {
             // The units are stopped even if this is noticed late, for example after a suspend.
             let limit = limit.latest(clock::now().plus(*timeout));
+            let tasks = tasks.end_at_once(epoch, limit);
             // A run directory that does not answer uses up a quarter of the time, and then the name
             // of the unit has to do.
             let asked = Config::clone(&config);
@@ -66,6 +70,7 @@ pub(super) async fn run(
                 answer.unwrap_or_else(|| (followers::name_by_unit(), Vec::new()));
             let followers = Followers::of(&target, &remembered);
             let ended = units::end(&target, followers, &facts.transition, limit, &spared).await;
+            tasks.await;
             let survivors = runner.survivors();
             let still_there = [survivors.still_there().await, survivors.outlived_demote()].concat();
             // The units do not have the virtual addresses.
@@ -82,8 +87,13 @@ pub(super) async fn run(
             // The command always gets its full time, even if the kill of the hooks has used some of
             // it.
             let limit = clock::now().plus(*timeout);
+            let tasks = tasks.end_at_once(epoch, limit);
             let ended = command(argv, &facts, limit, &runner).await;
-            // The command need not know the virtual addresses, because bossd has set them.
+            // The command need not know the tasks, because bossd has started them.
+            tasks.await;
+            let of_tasks = runner.survivors().tasks_still_there().await;
+            let ended = ended.and_then(|what| survived_by(&of_tasks, what));
+            // The same holds for the virtual addresses.
             let removed = removed_by(&network, epoch, limit).await;
             Some(ended.and_then(|what| without_addresses(removed, what)))
         }
@@ -101,15 +111,15 @@ pub(super) async fn run(
     let _ = outcomes.send(Outcome::Escalated { success: matches!(ended, Some(Ok(_))) });
 }
 
-/// Returns an error if processes of hooks have survived SIGKILL: they belong to no unit, and may
-/// still act, or have acted after the demote hooks.
+/// Returns an error if processes of hooks or tasks have survived SIGKILL: they belong to no unit, and
+/// may still act, or have acted after the demote hooks.
 fn survived_by(pids: &[i32], what: String) -> Result<String, String> {
     if pids.is_empty() {
         return Ok(what);
     }
     let pids = Vec::from_iter(BTreeSet::from_iter(pids));
     Err(format!(
-        "{what}; but processes of hooks have survived SIGKILL and may still be active: \
+        "{what}; but processes of hooks or tasks have survived SIGKILL and may still be active: \
          {pids:?} (see ps -l)"
     ))
 }

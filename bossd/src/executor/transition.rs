@@ -25,7 +25,7 @@ mod present;
 mod promote;
 mod role;
 pub mod sequence;
-mod tasks;
+pub(super) mod tasks;
 
 use std::cell::RefCell;
 use std::rc::Rc;

@@ -222,7 +222,7 @@ impl HookProcesses {
             move |searches: Rc<Searches>| async move { searches.end_worker(whose, worker).await };
         let search =
             Search { process: worker.map(u32::cast_signed), ..self.ask_among(survivors, kill) };
-        self.wait(search, self.patience(), Whose::Others).await.unwrap_or_default()
+        self.wait(search, self.patience(), Whose::Tasks).await.unwrap_or_default()
     }
 
     /// Reaps orphans of hooks that have ended.

@@ -38,6 +38,9 @@ struct Survivor {
     /// The hooks that stand for the searches for such processes that had not ended then. What a search has
     /// not killed yet can still act.
     searched_then: Vec<i32>,
+    /// Those of `by_pid` that may belong to a task. No hook reverses what they do, so they count only
+    /// while they exist.
+    of_tasks: BTreeSet<i32>,
 }
 
 #[derive(Debug)]
@@ -52,6 +55,7 @@ struct HeldUp {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub(super) enum Whose {
     Promote,
+    Tasks,
     #[default]
     Others,
 }
@@ -67,9 +71,9 @@ impl Whose {
 }
 
 impl Survivor {
-    /// Returns the hooks of the searches that have not ended, and may find processes of a promote.
-    fn searched_promotes(&self) -> impl Iterator<Item = i32> {
-        self.searches.values().filter(|it| it.whose == Whose::Promote).map(|it| it.hook)
+    /// Returns the hooks of the searches that have not ended, and may find such processes.
+    fn searched(&self, whose: Whose) -> impl Iterator<Item = i32> {
+        self.searches.values().filter(move |it| it.whose == whose).map(|it| it.hook)
     }
 }
 
@@ -86,12 +90,19 @@ impl Survivors {
         known.of_promote.extend(pids);
     }
 
+    /// The same for processes that may belong to a task.
+    pub fn add_of_tasks(&self, pids: &[i32]) {
+        let mut known = self.lock();
+        known.by_pid.extend(pids.iter().map(|pid| (*pid, None)));
+        known.of_tasks.extend(pids);
+    }
+
     /// Adds the processes that these calls left.
     pub fn add_of(&self, steps: &[Step]) {
         for step in steps {
             match Whose::of(step.event) {
                 Whose::Promote => self.add_of_promote(&step.left),
-                Whose::Others => self.add(&step.left),
+                Whose::Tasks | Whose::Others => self.add(&step.left),
             }
         }
     }
@@ -106,14 +117,14 @@ impl Survivors {
         let mut known = self.lock();
         let exists = |pid: &i32| known.by_pid.contains_key(pid) || known.unread.contains(pid);
         known.of_promote = known.of_promote.iter().copied().filter(exists).collect();
-        known.searched_then = known.searched_promotes().collect();
+        known.searched_then = known.searched(Whose::Promote).collect();
     }
 
     /// Returns the processes of a promote that have existed since [`Self::demote_begins`].
     pub fn outlived_demote(&self) -> Vec<i32> {
         let known = self.lock();
         let earlier = known.of_promote.iter().chain(&known.searched_then).copied();
-        let all: BTreeSet<_> = earlier.chain(known.searched_promotes()).collect();
+        let all: BTreeSet<_> = earlier.chain(known.searched(Whose::Promote)).collect();
         all.into_iter().collect()
     }
 
@@ -123,10 +134,24 @@ impl Survivors {
         self.known_for(Span::ZERO)
     }
 
-    /// Returns those of them that may belong to a promote.
-    pub fn known_of_promote(&self) -> Vec<i32> {
-        let of_promote = self.outlived_demote();
-        self.known().into_iter().filter(|pid| of_promote.contains(pid)).collect()
+    /// Returns those of them that may belong to a promote or a task, and so may do the job of the boss.
+    pub fn known_of_job(&self) -> Vec<i32> {
+        let mut of_job = self.outlived_demote();
+        of_job.extend(self.known_of_tasks());
+        self.known().into_iter().filter(|pid| of_job.contains(pid)).collect()
+    }
+
+    /// Returns those that may belong to a task, and still exist.
+    pub async fn tasks_still_there(&self) -> Vec<i32> {
+        if !self.known_of_tasks().is_empty() {
+            self.after_a_look(GLANCE).await;
+        }
+        self.known_of_tasks()
+    }
+
+    fn known_of_tasks(&self) -> Vec<i32> {
+        let known = self.lock();
+        known.of_tasks.iter().copied().chain(known.searched(Whose::Tasks)).collect()
     }
 
     /// The same as [`Self::known`] without searches that may only be slow, because this host is busy.
@@ -161,6 +186,9 @@ impl Survivors {
             if known.by_pid.get(&pid) == Some(&before) {
                 known.by_pid.remove(&pid);
                 known.by_pid.extend(living.map(|process| (pid, Some(process))));
+                if living.is_none() {
+                    known.of_tasks.remove(&pid);
+                }
             }
         }
     }
@@ -201,8 +229,10 @@ impl Survivors {
     pub(super) fn search_ended(&self, number: u64, left: &[i32]) {
         let mut known = self.lock();
         known.by_pid.extend(left.iter().map(|pid| (*pid, None)));
-        if known.searches.remove(&number).is_none_or(|it| it.whose == Whose::Promote) {
-            known.of_promote.extend(left);
+        match known.searches.remove(&number).map_or(Whose::Promote, |it| it.whose) {
+            Whose::Promote => known.of_promote.extend(left),
+            Whose::Tasks => known.of_tasks.extend(left),
+            Whose::Others => {}
         }
     }
 
@@ -288,6 +318,19 @@ mod tests {
         assert_eq!(survivors.outlived_demote(), [hook]);
         survivors.demote_begins().await;
         assert!(survivors.outlived_demote().is_empty());
+    }
+
+    #[tokio::test]
+    async fn a_task_and_the_search_for_it_count_for_the_job_until_they_end() {
+        let (survivors, ended) = (Survivors::default(), i32::MAX);
+        survivors.add(&[ended - 1]);
+        survivors.search_goes_on(1, 40, Whose::Tasks);
+        assert_eq!(survivors.known_of_job(), [40]);
+        survivors.search_ended(1, &[ended]);
+        assert_eq!(survivors.known_of_job(), [ended]);
+        survivors.look();
+        assert!(survivors.tasks_still_there().await.is_empty());
+        assert!(survivors.outlived_demote().is_empty(), "no hook has to be called again");
     }
 
     #[test]

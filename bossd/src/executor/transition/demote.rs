@@ -71,7 +71,7 @@ impl Transitions {
             (self.disks(), self.keepalived.clone(), self.config.clone());
         let (network, mut limit_of_addresses) = (self.network.clone(), limits.clone());
         let (pause, attempts) = (self.pause_before_demote(limit), self.attempts.clone());
-        let mut tasks = self.end_tasks(epoch, &limits);
+        let mut tasks = self.tasks_of_boss().end(epoch, &limits);
         spawn_local(async move {
             if pause > Span::ZERO {
                 let _ = clock::pause(pause).await;
@@ -147,6 +147,7 @@ impl Transitions {
             runner: self.runner.clone(),
             network: self.network.clone(),
             acted_since_boot,
+            tasks: self.tasks_of_boss(),
         };
         let (spared, outcomes) = (self.spared.clone(), self.outcomes.clone());
         spawn_local(escalate::run(emergency, spared, outcomes));

@@ -6,7 +6,7 @@ use std::cell::Cell;
 use std::path::PathBuf;
 use std::rc::Rc;
 
-use election::{Epoch, Span};
+use election::{Epoch, Moment, Span};
 use tokio::sync::watch;
 use tracing::warn;
 
@@ -22,7 +22,7 @@ use crate::ipc::HookFacts;
 use crate::local_task::spawn_local;
 
 /// What the worker was told, and what it has answered.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct TaskOrders {
     pub(super) worker: WorkerOrders,
     /// Tasks of the boss may run.
@@ -84,31 +84,53 @@ impl Transitions {
         ReadersToEnd { pipes, worker, has_ended: self.tasks.readers_ended.subscribe() }
     }
 
-    /// Makes sure that the tasks of the boss end, beside the demote that waits for them.
-    pub(super) fn end_tasks(
-        &self,
-        epoch: Epoch,
-        limits: &watch::Receiver<DemoteLimit>,
-    ) -> EndOfTasks {
-        let may_run = self.tasks.may_run.clone();
+    pub(super) fn tasks_of_boss(&self) -> TasksOfBoss {
+        TasksOfBoss { orders: self.tasks.clone(), runner: self.runner.clone() }
+    }
+}
+
+/// The means to end the tasks of the boss.
+pub(in crate::executor) struct TasksOfBoss {
+    orders: TaskOrders,
+    runner: Rc<Runner>,
+}
+
+impl TasksOfBoss {
+    /// Makes sure that they end, beside the demote that waits for them.
+    pub(super) fn end(self, epoch: Epoch, limits: &watch::Receiver<DemoteLimit>) -> EndOfTasks {
+        let Self { orders: TaskOrders { worker, may_run, ended, .. }, runner } = self;
         let (done, is_done) = watch::channel(!may_run.get());
         let end = EndOfTasks { is_done, limits: limits.clone() };
         if !may_run.get() {
             return end;
         }
-        let (runner, survivors) = (self.runner.clone(), self.survivors.clone());
         // The answer to an earlier attempt names processes that may have ended since.
-        self.tasks.ended.send_replace(None);
-        let (worker, answers) = (self.tasks.worker.clone(), self.tasks.ended.subscribe());
-        let whose = TasksOf::Boss;
+        ended.send_replace(None);
+        let (whose, answers) = (TasksOf::Boss, ended.subscribe());
         let ending = TasksEnding { whose, epoch, worker, answers, limits: limits.clone() };
         spawn_local(async move {
-            let left = ending.run(&runner, &survivors).await;
+            let left = ending.run(&runner, runner.survivors()).await;
             may_run.set(!left.is_empty());
-            survivors.add(&left);
+            runner.survivors().add_of_tasks(&left);
             done.send_replace(true);
         });
         end
+    }
+
+    /// The same for an escalation. Returns a wait for their end. Processes that have survived SIGKILL are
+    /// then among the survivors.
+    pub(in crate::executor) fn end_at_once(
+        self,
+        epoch: Epoch,
+        deadline: Moment,
+    ) -> impl Future<Output = ()> {
+        let (limit, limits) = watch::channel(DemoteLimit { deadline, urgent: true });
+        let end = self.end(epoch, &limits);
+        async move {
+            end.after_hooks().await;
+            // The limit counts as long as there is a sender.
+            drop(limit);
+        }
     }
 }
 

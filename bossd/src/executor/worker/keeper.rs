@@ -332,8 +332,8 @@ async fn end_programs(
     // Nothing tells whether these belong to a task, if there was any.
     let unmarked: Vec<_> = left.iter().copied().filter(|pid| !marked.contains(pid)).collect();
     for (_, survivors) in survivors.iter().filter(|_| was_exclusive) {
-        survivors.add(&unmarked);
-        survivors.add(environs.in_place_of_unsearched());
+        survivors.add_of_tasks(&unmarked);
+        survivors.add_of_tasks(environs.in_place_of_unsearched());
         for pid in environs.unread() {
             await_unread(pid, &environs, survivors);
         }
@@ -348,8 +348,8 @@ async fn end_programs(
     // A demote must wait for the tasks of the boss, and the end of a role for those of the role.
     for (whose, survivors) in survivors {
         let mut environs = whose.search();
-        survivors.add(&environs.search(left.clone()).await.having);
-        survivors.add(environs.held());
+        survivors.add_of_tasks(&environs.search(left.clone()).await.having);
+        survivors.add_of_tasks(environs.held());
     }
     // All of them belong to no hook, and no search may take them for one.
     let spare = |pid: &i32| spared.spare(pid.cast_unsigned());

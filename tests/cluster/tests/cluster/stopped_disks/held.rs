@@ -11,7 +11,9 @@ use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
 use super::{successor, with_configuration_on_a_disk};
+use crate::demote_again::{by_hand, stuck};
 use crate::hooks_under_fire::wrote;
+use crate::steps::{escalate_with, with_long_window};
 
 /// Its parent gets no notice, and everything that it had open stays open.
 #[test]
@@ -84,9 +86,37 @@ fn a_start_does_not_overlook_a_held_task_that_its_file_no_longer_has() {
     disk.set_content_stalled(false);
 }
 
-/// Returns a boss of which only a task is left. That has no environment, and waits for the disk.
-fn crashed_with_a_held_task(test: &str) -> Option<(Bed, StallingDisk)> {
+#[test]
+fn an_escalation_does_not_take_the_place_of_a_held_task() {
+    let mut bed = Bed::prepare(&with_long_window(harness::plan(&["alpha"])));
+    escalate_with(&bed, 0, &["/bin/true"], "1s");
+    let test = "an_escalation_does_not_take_the_place_of_a_held_task";
+    let Some((disk, task)) = start_with_a_held_task(&mut bed, test) else { return };
+    kill(bed.node(0).elector().expect("it runs"), Signal::SIGKILL).expect("ours");
+    let told = bed.logged(0, "in place of the demote hooks");
+    assert!(told.contains("survived SIGKILL") && told.contains(&format!("[{task}]")), "{told}");
+    stuck(&mut bed, 0, true);
+    disk.set_content_stalled(false);
+    stuck(&mut bed, 0, false);
+}
+
+#[test]
+fn an_operator_cannot_declare_the_end_of_a_held_task() {
     let mut bed = Bed::prepare(&harness::plan(&["alpha"]));
+    let test = "an_operator_cannot_declare_the_end_of_a_held_task";
+    let Some((disk, task)) = start_with_a_held_task(&mut bed, test) else { return };
+    kill(bed.node(0).elector().expect("it runs"), Signal::SIGKILL).expect("ours");
+    stuck(&mut bed, 0, true);
+    let (status, said) = by_hand(&bed, 0);
+    assert_eq!(status, Some(75), "{said}");
+    let told = bed.logged(0, "--by-hand is refused");
+    assert!(told.contains(&format!("[{task}]")), "{told}");
+    disk.set_content_stalled(false);
+    stuck(&mut bed, 0, false);
+}
+
+/// Starts a boss with a task that has no environment and waits for the disk. Returns both.
+fn start_with_a_held_task(bed: &mut Bed, test: &str) -> Option<(StallingDisk, Pid)> {
     let home = bed.node(0).dir.clone();
     let disk = StallingDisk::mount(&home.join("disk"), &[("data", "")]);
     let disk = disk.inspect_err(|why| println!("SKIPPED {test}: {why}")).ok()?;
@@ -98,8 +128,15 @@ fn crashed_with_a_held_task(test: &str) -> Option<(Bed, StallingDisk)> {
     writeln!(file.expect("there"), "[[task]]\nname = \"copy\"\nevery = \"100ms\"\n{run}")
         .expect("writable");
     bed.start_all().expect("started");
-    let task = until("the task", || wrote(&bed, 0, "task").pop()?.parse().ok().map(Pid::from_raw));
+    let task = until("the task", || wrote(bed, 0, "task").pop()?.parse().ok().map(Pid::from_raw));
     until("its request", || (disk.waiting() > 0).then_some(()));
+    Some((disk, task))
+}
+
+/// Returns a boss of which only such a task is left.
+fn crashed_with_a_held_task(test: &str) -> Option<(Bed, StallingDisk)> {
+    let mut bed = Bed::prepare(&harness::plan(&["alpha"]));
+    let (disk, task) = start_with_a_held_task(&mut bed, test)?;
     let mut of_bossd = bed.node(0).processes();
     of_bossd.remove(&task);
     // None of them may react to the end of another one.
