@@ -350,6 +350,8 @@ async fn end_programs(
         let mut environs = whose.search();
         survivors.add_of_tasks(&environs.search(left.clone()).await.having);
         survivors.add_of_tasks(environs.held());
+        // From this look on, a later process with the same id is not taken for one of them.
+        survivors.still_there().await;
     }
     // All of them belong to no hook, and no search may take them for one.
     let spare = |pid: &i32| spared.spare(pid.cast_unsigned());
