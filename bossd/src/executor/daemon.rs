@@ -176,7 +176,9 @@ impl Daemon {
         let user = user.map(|user| (user.uid.as_raw(), user.gid.as_raw()));
         let look_ups = LookUpProcesses::new(user, environment.spared.clone());
         let tokens = TokenKeeper::new(&environment.config.node.run_directory);
-        let mut transitions = Transitions::new(&environment, machine.clone(), sender);
+        let records = Records::start()?;
+        let mut transitions =
+            Transitions::new(&environment, machine.clone(), records.clone(), sender);
         let target = environment.target.clone();
         let config = environment.config.clone();
         let addresses = watches.then(|| Addresses::new(&config));
@@ -187,7 +189,6 @@ impl Daemon {
         let worker = WorkerKeeper::new(starter, spared, survivors.clone());
         transitions.set_worker(worker.orders().clone());
         let readiness = Readiness::new(config, target.clone(), survivors);
-        let records = Records::start()?;
         environment.runner.record_hooks(&environment.config.node.record_directory())?;
         let target_watch = TargetWatch::new(target, environment.spared.clone(), records.clone());
         Ok(Self {
@@ -261,7 +262,7 @@ impl Daemon {
         self.configure_worker();
         loop {
             self.carry_out_orders();
-            self.keep_program_in_memory();
+            self.prepare_to_give_up();
             self.share_demote_times();
             self.tell_run_directory();
             self.end_if_due();

@@ -4,7 +4,7 @@
 //! it, which does the same if the stand-in has died as well.
 
 mod executor_start;
-mod fence_end;
+mod told;
 
 use std::io;
 use std::os::fd::AsFd;
@@ -13,7 +13,7 @@ use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::thread;
 use std::time::Duration;
 
@@ -26,7 +26,7 @@ use tokio::sync::oneshot;
 use tracing::warn;
 
 pub(super) use self::executor_start::ExecutorStart;
-use self::fence_end::{FenceEnd, never_wait};
+use self::told::{FenceEnd, Told, never_wait};
 use super::Effects;
 use super::clean_up::AfterFailure;
 use super::record::remembered;
@@ -42,8 +42,8 @@ use crate::{journal, memory, parent, sysexits, systemd};
 pub(super) struct StandIn {
     /// `None` while no stand-in runs.
     running: Arc<Mutex<Option<RunningStandIn>>>,
-    /// What the last urgent demote has told, for a stand-in that starts during it.
-    told: Arc<Mutex<Option<FenceEnd>>>,
+    /// A later stand-in is told the same.
+    told: Arc<Mutex<Told>>,
     /// A stand-in was started. From then on, each one that ends is replaced.
     is_wanted: Arc<AtomicBool>,
     launcher: Arc<Launcher>,
@@ -100,17 +100,28 @@ impl StandIn {
 
     /// Tells the stand-in when the urgent demote of `epoch` must be over.
     pub(super) fn tell_fence_end(&self, epoch: Epoch, end: Moment) {
-        *self.told.lock().unwrap_or_else(PoisonError::into_inner) = Some(FenceEnd { epoch, end });
-        self.send_fence_end();
+        self.told().fence_end = Some(FenceEnd { epoch, end });
+        self.send();
     }
 
-    fn send_fence_end(&self) {
+    /// Tells the stand-in that nothing is active now, so that no process older than this one matters.
+    pub(super) fn tell_rest(&self) {
+        let has_rested = std::mem::replace(&mut self.told().has_rested, true);
+        if !has_rested {
+            self.send();
+        }
+    }
+
+    fn told(&self) -> MutexGuard<'_, Told> {
+        self.told.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn send(&self) {
         let running = self.running.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(told) = *self.told.lock().unwrap_or_else(PoisonError::into_inner)
-            && let Some(pipe) = running.as_ref().and_then(|running| running.child.stdin.as_ref())
+        if let Some(pipe) = running.as_ref().and_then(|running| running.child.stdin.as_ref())
             && never_wait(pipe).is_ok()
         {
-            told.send(pipe);
+            self.told().send(pipe);
         }
     }
 
@@ -140,7 +151,7 @@ impl StandIn {
         self.launcher.starter.run(move || {
             let begun = handle.launcher.begin().inspect_err(cannot_start).ok();
             *handle.running.lock().unwrap_or_else(PoisonError::into_inner) = begun;
-            handle.send_fence_end();
+            handle.send();
         })
     }
 }
@@ -183,15 +194,10 @@ pub fn run(records: &Path, config: &Path, effects: Effects) -> u8 {
     // If the executor has already ended, this reads the process that adopted this one, which is
     // older.
     let began = ProcStat::of(getppid().as_raw()).began();
-    // What is active now may be of an earlier executor, and so older than this one.
-    if let Some(began) = began.filter(|_| !remembered::may_be_active(records)) {
-        // This is the only place that sets it.
-        let _ = START.set(ExecutorStart::at(began));
-    }
-    if let Some(told) = wait_for_the_end(&io::stdin()) {
-        // This is the only place that sets it.
-        let _ = TOLD.set(told);
-    }
+    let start = began.map(ExecutorStart::at);
+    let Told { fence_end, has_rested } = wait_for_the_end(&io::stdin());
+    // This is the only place that sets it.
+    let _ = KNOWN.set(Known { fence_end, start: start.filter(|_| has_rested) });
     let (mut pause, after_failure) =
         (BEFORE_ANOTHER, AfterFailure::retry_unless(systemd::is_unit()));
     if !remembered::may_be_active(records) {
@@ -217,27 +223,28 @@ fn is_awaited(file: &Path) -> bool {
 
 /// In a stand-in, returns when its executor started, if nothing older can be active.
 pub(super) fn executor_start() -> Option<&'static ExecutorStart> {
-    START.get()
+    KNOWN.get()?.start.as_ref()
 }
 
 /// In a stand-in, returns when the fence window of `epoch` ends, if the executor had begun its urgent demote.
 pub(super) fn fence_end(epoch: Epoch) -> Option<Moment> {
-    TOLD.get().filter(|told| told.epoch == epoch).map(|told| told.end)
+    KNOWN.get()?.fence_end.filter(|told| told.epoch == epoch).map(|told| told.end)
 }
 
 /// Waits for the end of the executor, and returns the last thing that it has told.
-fn wait_for_the_end(pipe: &impl AsFd) -> Option<FenceEnd> {
+fn wait_for_the_end(pipe: &impl AsFd) -> Told {
+    let mut told = Told::default();
     // A thread that a disk holds keeps the pipe open after the end of its process.
-    never_wait(pipe).ok()?;
-    let mut told = None;
-    wait_for_a_sign(pipe, &mut told);
-    FenceEnd::receive(pipe, &mut told);
+    if never_wait(pipe).is_ok() {
+        wait_for_a_sign(pipe, &mut told);
+        told.receive(pipe);
+    }
     told
 }
 
 /// Waits for the signal or the end of the pipe, whichever comes first. If neither is available, the
 /// executor has already ended.
-fn wait_for_a_sign(pipe: &impl AsFd, told: &mut Option<FenceEnd>) {
+fn wait_for_a_sign(pipe: &impl AsFd, told: &mut Told) {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build();
     let Ok(runtime) = runtime else { return };
     runtime.block_on(async {
@@ -257,19 +264,24 @@ fn wait_for_a_sign(pipe: &impl AsFd, told: &mut Option<FenceEnd>) {
     });
 }
 
-async fn end_of(pipe: &impl AsFd, told: &mut Option<FenceEnd>) {
+async fn end_of(pipe: &impl AsFd, told: &mut Told) {
     let Ok(pipe) = pipe.as_fd().try_clone_to_owned().and_then(Receiver::from_owned_fd) else {
         return;
     };
     let mut until_closed = || {
-        let is_open = FenceEnd::receive(&pipe, told);
+        let is_open = told.receive(&pipe);
         if is_open { Err(io::ErrorKind::WouldBlock.into()) } else { Ok(()) }
     };
     while pipe.readable().await.is_ok() && pipe.try_io(&mut until_closed).is_err() {}
 }
 
-static TOLD: OnceLock<FenceEnd> = OnceLock::new();
-static START: OnceLock<ExecutorStart> = OnceLock::new();
+/// What a stand-in knows about its executor, when that has ended.
+struct Known {
+    fence_end: Option<FenceEnd>,
+    start: Option<ExecutorStart>,
+}
+
+static KNOWN: OnceLock<Known> = OnceLock::new();
 /// The hidden option of bossd.
 pub(super) const OPTION: &str = "--stand-in";
 /// The pause before the next stand-in, and before the next demote, so that one that fails at once is
@@ -289,10 +301,11 @@ mod tests {
         let copy = theirs.try_clone().expect("a second handle");
         drop(theirs);
         assert!(!waiting.is_finished());
-        let told = |epoch| FenceEnd { epoch: Epoch(epoch), end: Moment { boot: 1, raw: u64::MAX } };
-        told(7).send(&copy);
-        told(8).send(&copy);
+        let fence_end = Some(FenceEnd { epoch: Epoch(8), end: Moment { boot: 1, raw: u64::MAX } });
+        let last = Told { fence_end, has_rested: true };
+        Told::default().send(&copy);
+        last.send(&copy);
         drop(copy);
-        assert_eq!(waiting.join().expect("it returned"), Some(told(8)));
+        assert_eq!(waiting.join().expect("it returned"), last);
     }
 }

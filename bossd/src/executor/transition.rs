@@ -40,6 +40,8 @@ use super::environment::Environment;
 use super::followers::Target;
 use super::network::Network;
 use super::record::demote_times::DemoteTimes;
+use super::record::records::Records;
+use super::record::remembered::ConfigSaver;
 use super::runner::Runner;
 use super::runner::survivors::Survivors;
 use super::runner::tree::Spared;
@@ -109,6 +111,8 @@ pub(super) struct Transitions {
     survivors: Survivors,
     target: Option<Rc<Target>>,
     machine: Rc<RefCell<Executor>>,
+    records: Records,
+    saver: ConfigSaver,
     outcomes: mpsc::UnboundedSender<Outcome>,
     running: Running,
     /// The hooks that the last promote started; `None` if an earlier process ran it.
@@ -153,6 +157,7 @@ impl Transitions {
     pub(super) fn new(
         environment: &Environment,
         machine: Rc<RefCell<Executor>>,
+        records: Records,
         outcomes: mpsc::UnboundedSender<Outcome>,
     ) -> Self {
         if !environment.is_clean_up {
@@ -177,6 +182,8 @@ impl Transitions {
             survivors: environment.runner.survivors().clone(),
             target: environment.target.clone(),
             machine,
+            records,
+            saver: environment.saver.clone(),
             outcomes,
             running: Running::Nothing,
             started: None,

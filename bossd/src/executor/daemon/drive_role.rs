@@ -19,7 +19,7 @@ impl Daemon {
 
     /// Gives up the role that an earlier bossd may have had. `left` is what remains of its tasks.
     pub(in crate::executor) fn end_last_role(&mut self, left: Leftovers) {
-        self.transitions.end_last_role(self.turned, left, self.records.clone());
+        self.transitions.end_last_role(self.turned, left);
     }
 
     /// Calls the hooks if the role has changed, and tells the elector what is over.

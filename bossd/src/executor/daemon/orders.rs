@@ -12,7 +12,6 @@ use tracing::{debug, error, warn};
 use super::Daemon;
 use super::stop::Stopping;
 use crate::clock;
-use crate::executor::record::remembered::NotSaved;
 use crate::ipc::{Part, ToElector, reason_text};
 use crate::memory::NotInMemory;
 use crate::{journal, sysexits};
@@ -49,9 +48,6 @@ enum NotRecorded {
     /// "Acting" is not written then.
     #[error(transparent)]
     Program(#[from] NotInMemory),
-    /// "Acting" is not written then either.
-    #[error(transparent)]
-    Configuration(#[from] NotSaved),
 }
 
 impl Recording {
@@ -112,10 +108,13 @@ impl Daemon {
         matches!(self.recording, Some(Recording::Acting { .. })) || self.transitions.promote_waits()
     }
 
-    /// Keeps all code in memory while this node has something to give up.
-    pub(super) fn keep_program_in_memory(&mut self) {
-        let is_needed = !self.is_at_rest() || self.transitions.has_role();
-        self.whole_program.set_needed(clock::now(), is_needed);
+    /// Keeps all code in memory while this node has something to give up. Tells the stand-in if it has not.
+    pub(super) fn prepare_to_give_up(&mut self) {
+        let is_active = !self.is_at_rest() || self.transitions.has_role();
+        self.whole_program.set_needed(clock::now(), is_active);
+        if let Some(stand_in) = self.environment.stand_in.as_ref().filter(|_| !is_active) {
+            stand_in.tell_rest();
+        }
     }
 
     #[inline(never)]
@@ -182,15 +181,12 @@ impl Daemon {
         }
     }
 
-    /// X5: written before the first effect, and when the demote has its code and its configuration.
+    /// X5: written before the first effect, and when the demote has its code.
     fn mark_acting(&mut self, permit: Permit) {
         let (marker, in_memory) = (self.marker.clone(), self.whole_program.require(READING));
-        // A shadow has nothing to demote.
-        let saver = (!self.environment.config.node.shadow).then(|| self.environment.saver.clone());
         let written = self.records.ask(move || {
             let record = || {
                 in_memory()?;
-                saver.map_or(Ok(()), |saver| saver.complete())?;
                 marker.write_acting(permit).map_err(NotRecorded::Disk)
             };
             let result = record();

@@ -19,6 +19,7 @@ use crate::config::Config;
 use crate::executor::blocking::run_within;
 use crate::executor::network::{Network, NetworkConfig, Placed};
 use crate::executor::record::Record;
+use crate::executor::record::remembered::NotSaved;
 use crate::journal;
 use crate::local_task::spawn_local;
 
@@ -29,6 +30,8 @@ pub(super) struct Preparation {
     pub(super) machine: Rc<RefCell<Executor>>,
     pub(super) disks: Disks,
     pub(super) preparing: Preparing,
+    /// Whether a clean-up would find `config`.
+    pub(super) saved: oneshot::Receiver<Result<(), NotSaved>>,
 }
 
 /// Why no hook is called.
@@ -42,7 +45,14 @@ pub(super) enum NotBegun {
 impl Preparation {
     /// Reads and records the hooks, records the addresses, and then sets them.
     pub(super) async fn carry_out(self, epoch: Epoch) -> Result<PreparedHooks, NotBegun> {
-        let Self { config, network, machine, disks, preparing } = self;
+        let Self { config, network, machine, disks, preparing, saved } = self;
+        let saved = tokio::select! {
+            biased;
+            saved = saved => saved.ok(),
+            _ = clock::pause(PATIENCE) => None,
+        };
+        let saved = saved.ok_or_else(|| NotBegun::Problem(NO_RUN_DIRECTORY.to_owned()))?;
+        saved.map_err(|why| NotBegun::Problem(why.to_string()))?;
         let places = places(&network, &config).await.map_err(NotBegun::Problem)?;
         let disks = disks.with_addresses(&places);
         let prepared = run_within(PATIENCE, move || preparing.prepare(&disks)).await;
@@ -118,7 +128,7 @@ async fn record_places(network: &Network, config: &Config) -> Result<Vec<Placed>
     let record = Record::of_addresses(&config.node.record_directory());
     let lines: Vec<_> = places.iter().map(ToString::to_string).collect();
     let written = run_within(PATIENCE, move || record.add(&lines)).await;
-    let written = written.ok_or("the disk of the run directory does not answer")?;
+    let written = written.ok_or(NO_RUN_DIRECTORY)?;
     written.map(|()| places).map_err(|error| error.to_string())
 }
 
@@ -190,6 +200,7 @@ async fn answer_before<T>(
 }
 
 const BETWEEN_TRIES: Span = Span::from_secs(1);
+const NO_RUN_DIRECTORY: &str = "the disk of the run directory does not answer";
 const NO_THREAD: &str = "the network thread does not run";
 const TOO_LATE: &str = "the kernel does not change virtual addresses in time: another program may \
                         hold its lock for the network";

@@ -49,7 +49,11 @@ impl Transitions {
         let log = Rc::new(RefCell::new(StepLog::default()));
         self.started = Some(log.clone());
         self.running = Running::Promote { epoch, cancel };
+        // A shadow has nothing to demote.
+        let saver = (!self.config.node.shadow).then(|| self.saver.clone());
         let preparation = Preparation {
+            // This comes after the records of all reloads until now.
+            saved: self.records.ask(move || saver.map_or(Ok(()), |saver| saver.complete())),
             config: self.config.clone(),
             network: self.network.clone(),
             machine: self.machine.clone(),

@@ -20,7 +20,6 @@ use super::{Outcome, Transitions};
 use crate::clock;
 use crate::config::TaskTime;
 use crate::executor::leftovers::Leftovers;
-use crate::executor::record::records::Records;
 use crate::executor::runner::survivors::Survivors;
 use crate::executor::runner::tree::orphans::TasksOf;
 use crate::executor::worker::messages::{OwnRole, ToWorker};
@@ -198,13 +197,8 @@ impl Transitions {
 
     /// Gives up the role that an earlier bossd may have had. Its tasks were ended, except for the
     /// processes that are `left`.
-    pub(in crate::executor) fn end_last_role(
-        &mut self,
-        now: Moment,
-        left: Leftovers,
-        records: Records,
-    ) {
-        let last = self.role.hooks.load(&self.config, records);
+    pub(in crate::executor) fn end_last_role(&mut self, now: Moment, left: Leftovers) {
+        let last = self.role.hooks.load(&self.config, self.records.clone());
         if last.is_none() && left.is_empty() {
             return;
         }

@@ -19,6 +19,7 @@ use super::super::bench::{Bench, LONG, eventually, run};
 use super::*;
 use crate::clock;
 use crate::config::OnFenceFailure;
+use crate::executor::record::remembered::SavedConfig;
 
 const NOTE: &str = "echo \"$1 ${0##*/}\" >>@/log";
 /// Logs its call, and hangs if it is told to.
@@ -29,6 +30,8 @@ struct Queue {
     machine: Rc<RefCell<Executor>>,
     transitions: Transitions,
     outcomes: mpsc::UnboundedReceiver<Outcome>,
+    /// What a reload would save.
+    reloaded: SavedConfig,
 }
 
 impl Queue {
@@ -38,8 +41,10 @@ impl Queue {
         let machine = Executor::start(now, Marker::Missing, None, fence, Span::ZERO, LONG);
         let machine = Rc::new(RefCell::new(machine));
         let (sender, outcomes) = mpsc::unbounded_channel();
-        let transitions = Transitions::new(&bench.environment(), machine.clone(), sender);
-        Self { bench, machine, transitions, outcomes }
+        let (environment, records) = (bench.environment(), Records::start().expect("a thread"));
+        let transitions = Transitions::new(&environment, machine.clone(), records, sender);
+        let reloaded = SavedConfig::of(environment.sources, "alpha");
+        Self { bench, machine, transitions, outcomes, reloaded }
     }
 
     fn permit(&mut self, epoch: u64) {
@@ -91,6 +96,27 @@ fn a_promote_ends_a_running_follow_and_all_that_it_started() {
         let pid = queue.bench.lines("pid").concat();
         let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).unwrap_or_default();
         assert!(stat.is_empty() || stat.contains(") Z "), "it goes on beside the promote: {stat}");
+    });
+}
+
+/// A clean-up would use the configuration from before the reload.
+#[test]
+fn a_promote_fails_if_a_reload_during_its_wait_cannot_be_saved() {
+    run(async {
+        let bench = Bench::new();
+        bench.hook("10-a", &HANGS.replace("WHICH", "follow"));
+        let mut queue = Queue::new(bench);
+        queue.follow("beta");
+        queue.logged("follow 10-a").await;
+        queue.permit(3);
+        std::fs::create_dir(queue.bench.path("run/configuration.new")).expect("ours");
+        let (saver, reloaded) = (queue.transitions.saver.clone(), queue.reloaded.clone());
+        queue.transitions.records.write(move || saver.save(reloaded));
+        let Some(Outcome::Promoted { success, why_not }) = queue.next().await else {
+            panic!("the promote has no outcome");
+        };
+        assert!(!success && why_not.is_some_and(|why| why.contains("cannot be written")));
+        assert_eq!(queue.bench.lines("log"), ["follow 10-a"]);
     });
 }
 

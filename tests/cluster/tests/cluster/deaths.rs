@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::os::unix::process::ExitStatusExt;
+use std::process::{Command, Stdio};
 
 use control::interface::Resign;
 use control::model::Phase;
@@ -9,6 +10,7 @@ use harness::{Acting, Bed, Seen, acting, boot_ns, until};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
+use crate::signals::waiting_stand_in;
 use crate::{three, with_script};
 
 /// A promote hook that reports that it runs, and waits for a file. If it is not killed, it writes
@@ -253,6 +255,29 @@ fn a_stand_in_that_dies_is_replaced_and_one_whose_executor_leaves_ends_with_it()
     bed.node(after.index).stop();
     assert!(bed.gone(after.index).expect("ended").success());
     bed.judge(None);
+}
+
+/// It need not read such processes, of which a disk may hold any number.
+#[test]
+fn a_stand_in_that_starts_during_a_reign_leaves_out_what_is_older_than_its_executor() {
+    let mut bed = Bed::prepare(&three());
+    // Like a service that a hook of an earlier bossd has started on this follower.
+    let mut older = Command::new("cat");
+    older.env("BOSS_RUN_DIRECTORY", bed.node(0).dir.join("run")).stdin(Stdio::piped());
+    let mut older = older.spawn().expect("cat is everywhere");
+    // The kernel counts the age of a process in hundredths of a second.
+    let began = boot_ns();
+    until("the next tick", || (boot_ns() > began + 20_000_000).then_some(()));
+    bed.start_all().expect("started");
+    let boss = bed.make_boss(0);
+    let first = until("its stand-in", || waiting_stand_in(&bed, 0));
+    kill(first, Signal::SIGKILL).expect("killed");
+    until("another stand-in", || waiting_stand_in(&bed, 0).filter(|next| *next != first));
+    kill(bed.node(0).executor().expect("it runs"), Signal::SIGKILL).expect("killed");
+    demoted(&bed, &boss);
+    // This closes its input.
+    let end = older.wait().expect("our child");
+    assert!(end.success(), "{end}");
 }
 
 /// Returns the process that waits for the death of a node's executor.

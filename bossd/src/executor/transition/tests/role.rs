@@ -2,7 +2,6 @@
 
 use super::*;
 use crate::executor::leftovers::Leftovers;
-use crate::executor::record::records::Records;
 use crate::ipc::RoleOrder;
 
 /// The fence window of the cluster. That of the file is another one.
@@ -131,25 +130,24 @@ fn a_hook_that_hangs_delays_the_next_server_for_the_fence_window_only() {
 #[test]
 fn after_a_crash_the_hooks_are_told_that_the_last_role_is_over() {
     run(async {
-        let records = Records::start().expect("a thread");
         let bench = Bench::new();
         bench.hook("10-a", TELLS);
         let mut queue = Queue::new(bench);
-        queue.transitions.end_last_role(clock::now(), Leftovers::default(), records.clone());
+        queue.transitions.end_last_role(clock::now(), Leftovers::default());
         assert_eq!(queue.transitions.active_role(), None, "there was none");
         queue.takes(5, later());
         assert!(matches!(queue.next().await, Some(Outcome::Notified)));
-        records.ask(|| ()).await.expect("written");
+        queue.transitions.records.ask(|| ()).await.expect("written");
 
         let mut queue = Queue::new(queue.bench);
-        queue.transitions.end_last_role(clock::now(), Leftovers::default(), records.clone());
+        queue.transitions.end_last_role(clock::now(), Leftovers::default());
         assert_eq!(queue.transitions.active_role(), Some(5));
         let outcome = queue.outcomes.recv().await.expect("we hold a sender");
         assert!(queue.transitions.finished(outcome).is_none(), "its tasks have ended");
         queue.looks();
         assert!(matches!(queue.next().await, Some(Outcome::Notified)));
         assert_eq!(queue.looks(), Some(5));
-        records.ask(|| ()).await.expect("written");
+        queue.transitions.records.ask(|| ()).await.expect("written");
         assert!(!queue.bench.path("run/role").exists());
         assert_eq!(queue.bench.lines("log"), ["role green 5", "role"]);
     });

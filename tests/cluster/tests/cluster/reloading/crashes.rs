@@ -101,7 +101,7 @@ fn nothing_is_promoted_while_the_configuration_cannot_be_saved() {
     let mut bed = Bed::prepare(&harness::plan(&["alpha"]));
     obstacle(&bed, 0);
     bed.start_all().expect("started");
-    let line = bed.logged(0, "not promoting: ");
+    let line = bed.logged(0, ": not promoting");
     assert!(line.contains("run/configuration cannot be written"), "{line}");
     assert!(bed.lines().iter().all(|line| line.event != "promote"));
 }
