@@ -60,6 +60,14 @@ impl VirtualIp {
         (self.prefix <= 30).then(|| (ip.to_bits() | (u32::MAX >> self.prefix)).into())
     }
 
+    /// Returns whether each link has its own address with this number.
+    pub fn is_link_local(&self) -> bool {
+        match self.ip {
+            IpAddr::V4(ip) => ip.is_link_local(),
+            IpAddr::V6(ip) => ip.is_unicast_link_local(),
+        }
+    }
+
     /// Returns whether the prefix covers this address only.
     pub fn is_alone(&self) -> bool {
         self.prefix == longest_prefix(self.ip)

@@ -22,7 +22,7 @@ use super::host::HostFiles;
 use super::message::{FoundAddress, Interface};
 use super::{NetworkConfig, NetworkOrder, Placed};
 use crate::config::{AddressOptions, VirtualIp};
-pub(super) use kernel_reports::NO_ANSWER;
+pub(super) use kernel_reports::{INTERRUPTED, NO_ANSWER};
 pub(super) use neighbours::NeighbourFrame;
 use news::InterfaceState;
 
@@ -140,7 +140,11 @@ impl Holder {
 
     pub(super) fn handle_order(&mut self, now: Moment, order: NetworkOrder) {
         match order {
-            NetworkOrder::Configure(config) => self.configure(config),
+            NetworkOrder::Configure(config) => {
+                self.configure(config);
+                // Messages about the new addresses were ignored.
+                self.list_at = Some(now);
+            }
             NetworkOrder::Prepare { done } => drop(done.send(self.prepare())),
             NetworkOrder::Set { epoch, places, done } => self.set(epoch, places, done),
             NetworkOrder::Remove { epoch, done } => self.remove(epoch, done),
@@ -337,6 +341,13 @@ impl Holder {
 
     fn has(&self, spot: Spot) -> bool {
         self.found.iter().any(|found| is_same(spot_of(found), spot))
+    }
+
+    /// Returns whether a found address is this one for the interface `place`. A link-local address on another
+    /// interface is another address.
+    fn is_at(&self, found: &FoundAddress, ip: IpAddr, place: Option<&str>) -> bool {
+        let name = self.interfaces.get(&found.interface).map(|it| it.name.as_str());
+        found.address.ip == ip && (name == place || !found.address.is_link_local())
     }
 
     fn interface_of(&self, one: &BossAddress) -> Option<&Interface> {

@@ -11,7 +11,7 @@ use nix::sys::socket::{
 };
 use nix::sys::time::TimeVal;
 
-use super::holder::{Listed, NO_ANSWER};
+use super::holder::{INTERRUPTED, Listed, NO_ANSWER};
 use super::message::{self, Message};
 
 pub(super) struct Kernel {
@@ -57,7 +57,7 @@ impl Kernel {
                 return Ok(listed);
             }
         }
-        Err(Errno::EAGAIN)
+        Err(INTERRUPTED)
     }
 
     /// Returns whether the list is complete.

@@ -124,11 +124,11 @@ pub(super) fn read(mut datagram: &[u8]) -> Vec<(u32, Message)> {
 fn read_one(message: &[u8], body: &[u8]) -> Option<(u32, Message)> {
     let (kind, number) = (u16_at(message, 4)?, u32_at(message, 8)?);
     let message = match kind {
-        ERROR => {
-            let error = u32_at(body, 0)?.cast_signed().wrapping_neg();
-            Message::Result(if error == 0 { Ok(()) } else { Err(Errno::from_raw(error)) })
-        }
-        DONE => Message::End,
+        ERROR => Message::Result(read_result(body)?),
+        DONE => match read_result(body) {
+            Some(Err(errno)) => Message::Result(Err(errno)),
+            Some(Ok(())) | None => Message::End,
+        },
         // A bridge tells about its ports in the same way.
         NEW_LINK | DELETE_LINK if body.first() != Some(&ANY_FAMILY) => return None,
         NEW_LINK => Message::Interface(read_interface(body)?),
@@ -138,6 +138,11 @@ fn read_one(message: &[u8], body: &[u8]) -> Option<(u32, Message)> {
         _ => return None,
     };
     Some((number, message))
+}
+
+fn read_result(body: &[u8]) -> Option<Result<(), Errno>> {
+    let error = u32_at(body, 0)?.cast_signed().wrapping_neg();
+    Some(if error > 0 { Err(Errno::from_raw(error)) } else { Ok(()) })
 }
 
 fn read_interface(body: &[u8]) -> Option<Interface> {
@@ -364,6 +369,12 @@ mod tests {
         let end = |flags| read(&request(DONE, flags, 9, &[0; 4]));
         assert_eq!(end(0), [(9, Message::End)]);
         assert_eq!(end(INTERRUPTED), [(9, Message::End), (9, Message::Interrupted)]);
+    }
+
+    #[test]
+    fn a_list_that_ends_with_an_error_is_not_complete() {
+        let end = request(DONE, 0, 9, &(-(Errno::EMSGSIZE as i32)).to_ne_bytes());
+        assert_eq!(read(&end), [(9, Message::Result(Err(Errno::EMSGSIZE)))]);
     }
 
     #[test]

@@ -155,7 +155,8 @@ impl NetworkThread {
                     }
                 }
                 Ok(None) => break,
-                // Messages were lost.
+                // Older messages follow. They must be read before the list, which is newer.
+                Err(Errno::ENOBUFS) => self.holder.handle_loss(now),
                 Err(_) => {
                     self.holder.handle_loss(now);
                     break;
@@ -186,3 +187,55 @@ fn deaf(error: &io::Error) -> String {
 /// The thread needs a few KiB, and more for a line of the log.
 const STACK: usize = 128 * 1024;
 const AFTER_ERROR: Duration = Duration::from_millis(10);
+
+#[cfg(test)]
+mod tests {
+    use std::io::Write;
+    use std::process::{Command, Stdio};
+
+    use nix::sched::{CloneFlags, unshare};
+    use nix::sys::eventfd::EfdFlags;
+
+    use super::*;
+
+    /// The kernel reports the loss before the older messages that it has kept.
+    #[test]
+    fn messages_from_before_a_loss_do_not_replace_the_next_list() {
+        let in_its_own_network = thread::spawn(|| {
+            if unshare(CloneFlags::CLONE_NEWNET).is_err() {
+                println!("SKIPPED messages_from_before_a_loss: this user cannot make namespaces");
+                return;
+            }
+            let mut thread = without_orders();
+            thread.carry_out(KernelStep::List);
+            let changes = "link set lo mtu 2000\nlink set lo mtu 3000\n".repeat(5_000);
+            run_ip(&format!("link set lo up\n{changes}link set lo down\n"));
+            for _ in 0..2 {
+                thread.read();
+                while let Some(step) = thread.holder.next_step(clock::now()) {
+                    thread.carry_out(step);
+                }
+            }
+            assert!(thread.holder.state_of("lo").is_err_and(|why| why.contains("switched off")));
+        });
+        in_its_own_network.join().expect("it has passed");
+    }
+
+    fn without_orders() -> NetworkThread {
+        let shared = ThreadChannels {
+            orders: mpsc::channel().1,
+            wake: Arc::new(EventFd::from_flags(EfdFlags::EFD_NONBLOCK).expect("a descriptor")),
+            permit: Arc::default(),
+            news: tokio::sync::mpsc::unbounded_channel().0,
+        };
+        let holder = Holder::new(HostFiles::REAL);
+        NetworkThread { shared, holder, kernel: None, neighbours: Neighbours::default() }
+    }
+
+    fn run_ip(commands: &str) {
+        let ip = Command::new("ip").args(["-batch", "-"]).stdin(Stdio::piped()).spawn();
+        let mut ip = ip.expect("iproute2 is installed");
+        ip.stdin.take().expect("piped").write_all(commands.as_bytes()).expect("it reads");
+        assert!(ip.wait().expect("our child").success());
+    }
+}

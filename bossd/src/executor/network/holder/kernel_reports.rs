@@ -72,7 +72,10 @@ impl Holder {
         let Listed { interfaces, addresses } = match result {
             Ok(listed) => listed,
             Err(errno) => {
-                (self.list_at, self.unlisted) = (Some(now.plus(LIST_AGAIN)), Some(errno));
+                self.list_at = Some(now.plus(LIST_AGAIN));
+                // The kernel works, and its messages tell about the interfaces meanwhile.
+                let is_only_busy = errno == INTERRUPTED && !self.interfaces.is_empty();
+                self.unlisted = (!is_only_busy).then_some(errno);
                 return;
             }
         };
@@ -106,15 +109,21 @@ impl Holder {
         let Some(LeftAddresses { recorded, acted }) = self.left.take() else { return };
         let host = self.host;
         for found in &self.found {
-            let is_recorded = recorded.iter().any(|place| place.address == found.address);
-            let is_configured = self.addresses.iter().any(|one| one.address.ip == found.address.ip);
+            let ip = found.address.ip;
+            let mut records = recorded.iter().filter(|place| place.address == found.address);
+            let mut configured = self.addresses.iter().filter(|one| one.address.ip == ip);
+            // The interface may have another name now.
+            let has_mark =
+                found.is_ours && (records.clone().count() + configured.clone().count() > 0);
+            let is_recorded = records.any(|place| self.is_at(found, ip, Some(&place.interface)));
+            let is_configured = configured.any(|one| self.is_at(found, ip, one.place.as_deref()));
             // Read after the list, because each bossd records an address before it sets it.
             let is_held = || {
                 let name = self.interfaces.get(&found.interface).map(|it| it.name.as_str());
                 let mut held = (host.held)().into_iter();
                 held.any(|it| it.address == found.address && Some(it.interface.as_str()) == name)
             };
-            if is_recorded || is_configured && (acted || found.is_ours) && !is_held() {
+            if is_recorded || (has_mark || is_configured && acted) && !is_held() {
                 self.ours.insert(spot_of(found), None);
             }
         }
@@ -146,11 +155,11 @@ impl Holder {
     }
 
     fn set_interface(&mut self, now: Moment, interface: Interface) {
-        let (number, name, has_link) =
-            (interface.number, interface.name.clone(), interface.has_link);
+        let Interface { number, has_link, mac, .. } = interface;
+        let name = interface.name.clone();
         let before = self.interfaces.insert(number, interface);
-        if has_link && before.is_some_and(|before| !before.has_link) {
-            // The neighbours may be others now.
+        if has_link && before.is_some_and(|before| !before.has_link || before.mac != mac) {
+            // The neighbours may be others now, or know the former hardware address.
             self.announce(now, |one| one.place.as_ref() == Some(&name));
         }
     }
@@ -192,5 +201,7 @@ fn why(errno: Errno, address: VirtualIp) -> &'static str {
 
 /// The error if the kernel has not answered. It may have done what it was asked.
 pub(in super::super) const NO_ANSWER: Errno = Errno::ETIMEDOUT;
+/// The error if a list has changed during each attempt to read it.
+pub(in super::super) const INTERRUPTED: Errno = Errno::EAGAIN;
 /// How long to wait after a list that has failed.
 const LIST_AGAIN: Span = Span::from_millis(100);

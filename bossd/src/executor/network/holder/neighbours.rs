@@ -47,7 +47,7 @@ impl Holder {
                 None => (false, false),
             };
             let is_asked = std::mem::take(&mut one.asks) || is_told && is_regular;
-            // Other interfaces than Ethernet have no neighbours that need to know.
+            // The frames are those of Ethernet.
             let Some((interface, mac)) = link else { continue };
             let ip = one.address.ip;
             let wanted = [(is_told, false), (is_asked, true)];

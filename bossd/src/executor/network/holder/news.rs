@@ -107,10 +107,14 @@ impl Holder {
     }
 
     fn status_of(&self, one: &BossAddress, now: Moment) -> VirtualAddress {
+        let is_it = |found: &FoundAddress| {
+            let is_ours = found.address == one.address && self.ours.contains_key(&spot_of(found));
+            is_ours || self.is_at(found, one.address.ip, one.place.as_deref())
+        };
         VirtualAddress {
             address: one.address.to_string(),
             interface: one.place.clone().unwrap_or_default(),
-            is_set: self.found.iter().any(|found| found.address.ip == one.address.ip),
+            is_set: self.found.iter().any(is_it),
             restored: one.restored,
             conflict: one.conflict.as_ref().map(|conflict| conflict.mac.to_string()),
             trouble: self.trouble_of(one, now),
@@ -153,7 +157,7 @@ impl Holder {
     fn set_by_others(&self, one: &BossAddress, now: Moment) -> Option<String> {
         let is_other = |found: &&FoundAddress| {
             let is_known = found.is_ours || self.ours.contains_key(&spot_of(found));
-            found.address.ip == one.address.ip && !is_known
+            self.is_at(found, one.address.ip, one.place.as_deref()) && !is_known
         };
         let found = self.found.iter().find(is_other).filter(|_| !self.acts(now))?;
         let (address, name) = (found.address, self.name_of(found.interface));

@@ -233,6 +233,49 @@ fn a_clean_up_leaves_the_addresses_that_another_cluster_on_this_server_has() {
     }
 }
 
+/// Routers have fe80::1 on each of their links.
+#[test]
+fn a_link_local_address_on_another_interface_is_another_address() {
+    let address = "fe80::1/64".parse().expect("an address");
+    let on = |interface, is_ours| FoundAddress { interface, address, is_ours };
+    let cleaned_up = |found: &[FoundAddress], held: fn() -> Vec<Placed>| {
+        let mut host = Host::with(&["fe80::1/64"]);
+        host.holder.host.held = held;
+        host.addresses = found.to_vec();
+        host.order(NetworkOrder::CleanUp { recorded: vec![placed("fe80::1/64 eth0")], acted: true });
+        assert_eq!(host.remove(2), Ok(()));
+        let status = host.status("fe80::1/64");
+        assert_eq!((status.is_set, status.trouble), (false, None));
+        host.addresses
+    };
+    assert_eq!(cleaned_up(&[on(2, true), on(3, false)], Vec::new), [on(3, false)]);
+    let of_another_cluster = || vec![placed("fe80::1/64 eth1")];
+    assert_eq!(cleaned_up(&[on(2, false), on(3, true)], of_another_cluster), [on(3, true)]);
+    assert_eq!(cleaned_up(&[on(3, true)], Vec::new), [], "eth1 was called eth0");
+}
+
+#[test]
+fn a_reload_finds_out_whether_a_new_address_is_set_now() {
+    let mut host = Host::with(&["192.0.2.10"]);
+    // The kernel's messages about them did not concern bossd.
+    host.has("192.0.2.11/32", false);
+    host.order(NetworkOrder::Configure(config(&["192.0.2.11"], Some("eth0"))));
+    host.go();
+    assert!(host.status("192.0.2.11/32").trouble.is_some());
+}
+
+/// A host with many containers may change its interfaces during each attempt.
+#[test]
+fn a_list_that_is_interrupted_does_not_fail_the_interfaces() {
+    let mut host = Host::acting(ALONE);
+    host.holder.handle_list(host.now, Err(INTERRUPTED));
+    assert_eq!(host.holder.state_of("eth0"), Ok(()));
+    host.now = host.now.plus(Span::from_secs(1));
+    assert_eq!(host.holder.next_step(host.now), Some(KernelStep::List));
+    host.holder.handle_list(host.now, Err(NO_ANSWER));
+    assert!(host.holder.state_of("eth0").is_err());
+}
+
 #[test]
 fn neighbours_are_asked_before_and_told_after_the_address_is_set() {
     let mut host = Host::with(&["192.0.2.10"]);
@@ -246,6 +289,10 @@ fn neighbours_are_asked_before_and_told_after_the_address_is_set() {
     host.order(NetworkOrder::Announce);
     assert_eq!(host.frames(), ["192.0.2.10!"]);
     host.set_link("eth0", false);
+    host.set_link("eth0", true);
+    assert_eq!(host.frames(), ["192.0.2.10!"]);
+    // A bridge takes the hardware address of another port.
+    host.interfaces[1].mac = Some(OTHER);
     host.set_link("eth0", true);
     assert_eq!(host.frames(), ["192.0.2.10!"]);
     assert_eq!(host.remove(3), Ok(()));
