@@ -11,7 +11,7 @@ pub struct Observers {
     pub in_trouble: u32,
     /// The members to which they are attached.
     pub at: Vec<AttachedAt>,
-    /// Some of those that report a problem.
+    /// Some of those that report a problem, rare problems first.
     pub troubled: Vec<TroubledObserver>,
     /// Their names. With very many, some are missing.
     pub names: Vec<String>,
@@ -34,11 +34,16 @@ impl Observers {
         if self.in_trouble > 0 {
             parts.push(format!("{} of them with a problem", self.in_trouble));
         }
-        let gone = self.gone.len() as u64 + u64::from(self.also_gone);
+        let gone = self.all_gone();
         if gone > 0 {
             parts.push(format!("{gone} gone within the last hour"));
         }
         (self.attached > 0 || gone > 0).then(|| parts.join(", "))
+    }
+
+    /// Returns how many are gone, with or without a name.
+    pub fn all_gone(&self) -> u32 {
+        u32::try_from(self.gone.len()).unwrap_or(u32::MAX).saturating_add(self.also_gone)
     }
 
     /// Returns how many attached ones are missing in `names`.

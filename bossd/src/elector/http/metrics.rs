@@ -95,6 +95,8 @@ fn members(out: &mut Text, status: &Status) {
     out.one(Gauge, "boss_observers_attached", help, f64::from(status.observers.attached));
     let help = "How many of these observers report a problem.";
     out.one(Gauge, "boss_observers_in_trouble", help, f64::from(status.observers.in_trouble));
+    let help = "How many observers were attached within the last hour, and are not now.";
+    out.one(Gauge, "boss_observers_gone", help, f64::from(status.observers.all_gone()));
     if all.len() > MOST_MEMBERS {
         return;
     }

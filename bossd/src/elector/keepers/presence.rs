@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use control::history::MemberEvent;
 use control::model::{Boss, Phase, Presence, Standing, Status};
-use election::{ClusterState, Members, Moment, NodeId, Span};
+use election::{ClusterState, Kind, Members, Moment, NodeId, Span};
 
 use crate::clock;
 use crate::elector::driver::Driver;
@@ -128,6 +128,10 @@ impl Driver {
         before: Option<&ClusterState>,
         state: &ClusterState,
     ) {
+        if before.is_none_or(|before| before.members != state.members) {
+            let observers = state.members.iter().filter(|(_, it)| it.kind == Kind::Observer);
+            self.background.member_log.set_observers(observers.map(|(name, _)| name.as_str()));
+        }
         let has_changed =
             |before: &&ClusterState| before.members != state.members || before.roles != state.roles;
         let Some(before) = before.filter(has_changed) else { return };

@@ -1,23 +1,29 @@
-//! The observers that are attached to this member, and what the other members say about theirs. Members
-//! tell each other in their reports of health ([`crate::elector::peers::health`]). The election's thread
-//! passes these bytes on and does not read them.
+//! The observers that are attached to this member, and the list of them for the others. Members tell each
+//! other in their reports of health ([`crate::elector::peers::health`]). The election's thread passes these
+//! bytes on and does not read them.
 
-use std::collections::{BTreeMap, BTreeSet};
+mod sums;
+
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use control::model::{AttachedAt, GoneObserver, Observers, TroubledObserver};
 use election::{Extensions, Moment, Span};
+use ring::digest::{SHA256, digest};
 use serde::{Deserialize, Serialize};
 
+use self::sums::rarest_first;
+pub use self::sums::{Whereabouts, sum};
 use super::relay::MOST;
 use super::wire::{Report, cut_trouble};
 use crate::clock;
 use crate::state::SchemaError;
 use crate::state::extensions::{decode, encode, from_bytes, to_bytes};
 
-/// The longest list of names, in bytes, so that it fits into a report of health. More observers are only
-/// counted.
+/// The longest list of names, in bytes, so that it fits into a report of health. It includes the
+/// digests.
 const LONGEST_NAMES: usize = 16 * 1024;
+/// With more observers, digests would leave too little room for the names of those in trouble.
+const MOST_DIGESTS: usize = 3_000;
 /// The number of observers whose problems a member tells. Of the others it tells the names.
 const MOST_TROUBLED: usize = 16;
 /// The most bytes of a time in the list.
@@ -30,6 +36,8 @@ const REMEMBERED: Span = Span::from_secs(3_600);
 const MORE: u16 = 1;
 /// The extension with the number of those that are gone and not named.
 const ALSO_GONE: u16 = 2;
+/// The extension with the digests of those that are attached and not named.
+const UNNAMED: u16 = 3;
 /// A single one may have been on its way.
 const SIGNS_OF_A_CLONE: u8 = 2;
 const SHARED: &str = "several servers have this name: give each its own name and certificate";
@@ -48,6 +56,18 @@ pub struct ObserverList {
     more: More,
     #[serde(skip)]
     also_gone: u32,
+    #[serde(skip)]
+    unnamed: Vec<NameDigest>,
+}
+
+/// Stands for a name that does not fit. It shows that an observer has moved here, and so is not gone.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+struct NameDigest([u8; 4]);
+
+impl NameDigest {
+    fn of(name: &str) -> Self {
+        Self(digest(&SHA256, name.as_bytes()).as_ref().first_chunk().copied().unwrap_or_default())
+    }
 }
 
 /// What earlier versions do not tell.
@@ -64,7 +84,13 @@ impl ObserverList {
         let (list, extensions): (Self, _) = decode(bytes)?;
         let more = extensions.get(&MORE).map(|more| from_bytes(more)).transpose()?;
         let also_gone = extensions.get(&ALSO_GONE).map(|count| from_bytes(count)).transpose()?;
-        Ok(Self { more: more.unwrap_or_default(), also_gone: also_gone.unwrap_or(0), ..list })
+        let unnamed = extensions.get(&UNNAMED).map(|digests| from_bytes(digests)).transpose()?;
+        Ok(Self {
+            more: more.unwrap_or_default(),
+            also_gone: also_gone.unwrap_or(0),
+            unnamed: unnamed.unwrap_or_default(),
+            ..list
+        })
     }
 
     /// Returns `None` if there is nothing to tell.
@@ -72,6 +98,7 @@ impl ObserverList {
         let extensions = Extensions::from([
             (MORE, to_bytes(&self.more)),
             (ALSO_GONE, to_bytes(&self.also_gone)),
+            (UNNAMED, to_bytes(&self.unnamed)),
         ]);
         (*self != Self::default()).then(|| encode(self, &extensions).into())
     }
@@ -203,103 +230,79 @@ impl Present {
         });
     }
 
+    /// Names those with a problem, then those that are gone, and then the others, as far as there is room.
     fn list(&self) -> ObserverList {
-        let (mut list, mut others) = (ObserverList::default(), Vec::new());
-        let mut names = Vec::new();
+        let mut list = ObserverList::default();
+        let (mut troubled, mut others) = (Vec::new(), Vec::new());
         for (name, open) in &self.observers {
             let Some(newest) = open.last().filter(|it| it.report.is_first) else { continue };
             list.attached += 1;
             let mut older = open.iter().rev().skip(1);
             let is_shared = older
                 .any(|it| it.incarnation != newest.incarnation || it.signs >= SIGNS_OF_A_CLONE);
-            let trouble = is_shared.then_some(SHARED).or(newest.report.trouble.as_deref());
-            let Some(trouble) = trouble else {
-                others.push(name);
-                continue;
-            };
-            list.in_trouble += 1;
-            names.push(name);
-            if list.troubled.len() < MOST_TROUBLED {
-                list.troubled.push((name.clone(), trouble.to_owned()));
+            match is_shared.then_some(SHARED).or(newest.report.trouble.as_deref()) {
+                Some(trouble) => troubled.push((name.as_str(), trouble)),
+                None => others.push(name.as_str()),
             }
         }
-        let mut room = LONGEST_NAMES;
-        // The length precedes the name.
-        let mut fits = |name: &str, more: usize| {
-            room = room.saturating_sub(name.len() + 1 + more);
-            room > 0
-        };
-        let troubled = names.len();
-        list.names = names.into_iter().chain(others).filter(|it| fits(it, 0)).cloned().collect();
-        list.more.troubled_names = troubled.min(list.names.len());
+        list.in_trouble = u32::try_from(troubled.len()).unwrap_or(u32::MAX);
+        let told = rarest_first(troubled.clone(), |it| *it).into_iter().take(MOST_TROUBLED);
+        list.troubled = told.map(|(name, text)| (name.to_owned(), text.to_owned())).collect();
+        let mut room = Room::for_observers(troubled.len() + others.len());
+        for (name, _) in troubled {
+            room.add_attached(name, &mut list);
+        }
+        list.more.troubled_names = list.names.len();
         for (name, gone) in self.gone.iter().filter(|(_, gone)| gone.is_told) {
-            if fits(name, LONGEST_TIME) {
-                list.more.gone.push((name.clone(), gone.at_s));
-            } else {
-                list.also_gone += 1;
-            }
+            room.add_gone(name, gone.at_s, &mut list);
+        }
+        for name in others {
+            room.add_attached(name, &mut list);
         }
         list
+    }
+}
+
+/// What is left of [`LONGEST_NAMES`].
+struct Room {
+    bytes: usize,
+    /// The bytes that are set aside for the digest of each attached observer; 0 if there are no digests.
+    for_digest: usize,
+}
+
+impl Room {
+    fn for_observers(attached: usize) -> Self {
+        let for_digest = if attached <= MOST_DIGESTS { size_of::<NameDigest>() } else { 0 };
+        Self { bytes: LONGEST_NAMES - attached * for_digest, for_digest }
+    }
+
+    fn add_attached(&mut self, name: &str, list: &mut ObserverList) {
+        // The length precedes the name.
+        if self.take((1 + name.len()).saturating_sub(self.for_digest)) {
+            list.names.push(name.to_owned());
+        } else if self.for_digest > 0 {
+            list.unnamed.push(NameDigest::of(name));
+        }
+    }
+
+    fn add_gone(&mut self, name: &str, at_s: u64, list: &mut ObserverList) {
+        if self.take(1 + name.len() + LONGEST_TIME) {
+            list.more.gone.push((name.to_owned(), at_s));
+        } else {
+            list.also_gone += 1;
+        }
+    }
+
+    /// Once this fails, it always does.
+    fn take(&mut self, bytes: usize) -> bool {
+        self.bytes = self.bytes.saturating_sub(bytes);
+        self.bytes > 0
     }
 }
 
 fn shortened(report: Report) -> Report {
     let trouble = report.trouble.map(|text| cut_trouble(&text));
     Report { trouble, ..report }
-}
-
-/// Adds up what the members say about their observers.
-pub fn sum<'l>(lists: impl IntoIterator<Item = (String, &'l ObserverList)>) -> Observers {
-    let mut sum = Observers::default();
-    let (mut in_trouble, mut gone) = (Vec::new(), BTreeMap::<&String, u64>::new());
-    for (member, list) in lists {
-        let ObserverList { attached, troubled, names, more, .. } = list;
-        sum.attached = sum.attached.saturating_add(*attached);
-        sum.in_trouble = sum.in_trouble.saturating_add(list.in_trouble);
-        sum.names.extend(names.iter().cloned());
-        sum.troubled.extend(
-            troubled
-                .iter()
-                .map(|(name, text)| TroubledObserver { name: name.clone(), text: text.clone() }),
-        );
-        let named = troubled.iter().map(|it| &it.0).chain(names.iter().take(more.troubled_names));
-        in_trouble.extend(named.collect::<BTreeSet<_>>().into_iter().cloned());
-        sum.also_gone = sum.also_gone.saturating_add(list.also_gone);
-        for (name, at_s) in &more.gone {
-            let latest = gone.entry(name).or_default();
-            *latest = (*at_s).max(*latest);
-        }
-        if *attached > 0 {
-            sum.at.push(AttachedAt { member, attached: *attached });
-        }
-    }
-    // One that has just moved is at two members for a moment.
-    sum.attached = sum.attached.saturating_sub(once_each(&mut sum.names, |name| name));
-    let twice = once_each(&mut in_trouble, |name| name);
-    sum.in_trouble = sum.in_trouble.saturating_sub(twice).min(sum.attached);
-    once_each(&mut sum.troubled, |it| &it.name);
-    in_trouble.retain(|name| sum.troubled.binary_search_by(|it| it.name.cmp(name)).is_err());
-    sum.also_troubled = in_trouble;
-    let gone = gone.into_iter().filter(|(name, _)| !may_have(&sum, name));
-    sum.gone = gone.map(|(name, since_s)| GoneObserver { name: name.clone(), since_s }).collect();
-    if sum.unnamed() > 0 {
-        sum.also_gone = 0;
-    }
-    sum
-}
-
-/// Returns whether a [`sum`] has this observer, or lacks some names.
-pub(super) fn may_have(sum: &Observers, name: &str) -> bool {
-    usize::try_from(sum.attached) != Ok(sum.names.len())
-        || sum.names.binary_search_by(|it| it.as_str().cmp(name)).is_ok()
-}
-
-/// Sorts a list, and removes the entries whose name was there before. Returns their number.
-fn once_each<T>(list: &mut Vec<T>, name: impl Fn(&T) -> &String) -> u32 {
-    let listed = list.len();
-    list.sort_by(|one, other| name(one).cmp(name(other)));
-    list.dedup_by(|one, other| name(one) == name(other));
-    u32::try_from(listed - list.len()).unwrap_or(u32::MAX)
 }
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {

@@ -2,6 +2,7 @@
 //! news come from the composed status, and the port is another one than that of the members. The thread
 //! also lets others go first, and begins a limited number of handshakes in a second.
 
+use std::cell::LazyCell;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -20,7 +21,7 @@ use tokio_rustls::server::TlsStream;
 use tracing::{debug, error, info, warn};
 
 use super::Own;
-use super::attached::{Attached, may_have};
+use super::attached::Attached;
 use super::follow::link::INTRODUCTION;
 use super::news::{Bulletin, Editor};
 use super::security;
@@ -171,9 +172,10 @@ pub(super) async fn serve(
         let state = &picture.snapshot.state;
         let this_server = state.members.find(&office.own.me).is_none();
         office.set_removed(Removed { others: state.removed.clone(), this_server });
+        let attached = LazyCell::new(|| picture.background.whereabouts(&state.members));
         office.attached.tell(clock::now(), |name| {
             let is_member = state.members.find(&NodeId::new(name)).is_some();
-            this_server || is_member || may_have(&picture.status().observers, name)
+            this_server || is_member || attached.may_have(name)
         });
         let attached = office.attached.told().list.attached;
         if attached != logged && lines.take(clock::now()).is_some() {

@@ -1,7 +1,7 @@
 //! The changes of the members for the history: departures, losses, returns, and what changed in
 //! the list. Only the leader records them, and it tells the others, so that all members show the
 //! same. The oldest change is forgotten first. If one member has very many, its oldest one is, so that
-//! an unstable link does not push out everything else.
+//! an unstable link does not push out everything else. Observers can push out only half of the others.
 
 mod checks;
 mod demotes;
@@ -40,9 +40,15 @@ pub struct MemberLog {
     /// The absences and failures whose last change is forgotten, by member and subject. Otherwise a leader
     /// would record them again and again if there are more than the log keeps.
     lasting: Arc<BTreeSet<(String, String)>>,
+    observers: Arc<BTreeSet<String>>,
 }
 
 impl MemberLog {
+    /// Sets which members are observers now.
+    pub fn set_observers<'n>(&mut self, names: impl Iterator<Item = &'n str>) {
+        self.observers = Arc::new(names.map(str::to_owned).collect());
+    }
+
     /// Records a change as the leader of this term.
     pub fn record(&mut self, term: u64, change: MemberEvent) {
         let last = self.changes.range((term, 0)..=(term, u32::MAX)).next_back();
@@ -69,14 +75,7 @@ impl MemberLog {
         let changes = Arc::make_mut(&mut self.changes);
         changes.insert(id, change);
         while changes.len() > MOST_CHANGES {
-            let mut counts = BTreeMap::<&str, usize>::new();
-            for change in changes.values() {
-                *counts.entry(&change.member).or_default() += 1;
-            }
-            let most = counts.values().copied().max().unwrap_or_default();
-            let is_of_most = |it: &MemberEvent| counts.get(&*it.member) == Some(&most);
-            let oldest = changes.iter().find(|(_, it)| most <= USUAL || is_of_most(it));
-            let Some(oldest) = oldest.map(|(id, _)| *id) else { return };
+            let Some(oldest) = to_forget(changes, &self.observers) else { return };
             let Some(forgotten) = changes.remove(&oldest) else { return };
             if forgotten.event == REMOVED {
                 Arc::make_mut(&mut self.lasting).retain(|(member, _)| *member != forgotten.member);
@@ -152,6 +151,25 @@ impl MemberLog {
         told.reverse();
         told
     }
+}
+
+/// Returns which change a full log forgets.
+fn to_forget(
+    changes: &BTreeMap<ChangeId, MemberEvent>,
+    observers: &BTreeSet<String>,
+) -> Option<ChangeId> {
+    let mut counts = BTreeMap::<&str, usize>::new();
+    for change in changes.values() {
+        *counts.entry(&change.member).or_default() += 1;
+    }
+    let most = counts.values().copied().max().unwrap_or_default();
+    let is_of_observer = |it: &MemberEvent| observers.contains(&it.member);
+    let of_observers = changes.values().filter(|it| is_of_observer(it)).count();
+    let may_go = |it: &MemberEvent| match most {
+        ..=USUAL => of_observers <= MOST_CHANGES / 2 || is_of_observer(it),
+        _ => counts.get(&*it.member) == Some(&most),
+    };
+    changes.iter().find(|(_, it)| may_go(it)).map(|(id, _)| *id)
 }
 
 /// Returns what a change begins or ends: the absence of a member, or the failure of a check or a demote.
@@ -311,6 +329,19 @@ mod tests {
         }
         assert_eq!((log.changes.len(), log.latest()), (MOST_CHANGES, Some((1, 200))));
         assert_eq!(texts(&log).last().map(String::as_str), Some("delta removed"));
+    }
+
+    #[test]
+    fn a_restart_of_all_observers_does_not_push_out_the_changes_of_the_voters() {
+        let mut log = MemberLog::default();
+        let names: Vec<_> = (0..200).map(|number| format!("web-{number}")).collect();
+        log.set_observers(names.iter().map(String::as_str));
+        log.record(1, presence("beta", LOST));
+        for (name, event) in names.iter().flat_map(|name| [(name, LEFT), (name, BACK)]) {
+            log.record(1, presence(name, event));
+        }
+        let texts = texts(&log);
+        assert_eq!([&texts[0], &texts[MOST_CHANGES - 1]], ["web-199 back", "beta lost"]);
     }
 
     #[test]

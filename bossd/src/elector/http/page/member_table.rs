@@ -72,15 +72,23 @@ fn others(page: &mut Html, counted: &[&Member]) {
     if counted.is_empty() {
         return;
     }
-    let those = |connected: bool| -> Vec<&str> {
-        let members = counted.iter().filter(|member| member.connected == connected);
-        members.map(|member| member.name.as_str()).collect()
-    };
-    let lost = those(false);
-    let sum = format!("{} more observers, {} of them not connected", counted.len(), lost.len());
+    let (mut lost, mut ill, mut well) = (Vec::new(), Vec::new(), Vec::new());
+    for member in counted {
+        let those = match (member.connected, has_problem(member)) {
+            (false, _) => &mut lost,
+            (true, true) => &mut ill,
+            (true, false) => &mut well,
+        };
+        those.push(member.name.as_str());
+    }
+    let with_problem =
+        if ill.is_empty() { String::new() } else { format!(", {} with a problem", ill.len()) };
+    let (all, away) = (counted.len(), lost.len());
+    let sum = format!("{all} more observers, {away} of them not connected{with_problem}");
     page.raw("<details id=\"others\"><summary>").text(&sum).raw("</summary>\n");
+    names(page, "With a problem", &ill);
     names(page, "Not connected", &lost);
-    names(page, "Connected", &those(true));
+    names(page, "Connected", &well);
     page.raw("</details>\n");
 }
 

@@ -338,6 +338,13 @@ fn of_a_thousand_members_those_in_trouble_are_shown_and_the_others_counted() {
     case.status.members[998].alarm = Some(alarm);
     let page = case.page();
     assert!(page.contains("member-edge-995") && page.contains("no room"), "{page}");
+    // Of 92 with a problem, 37 have a row.
+    for member in &mut case.status.members[3..103] {
+        member.hooks_ok = Some(false);
+    }
+    let page = case.page();
+    assert!(page.contains("100 of them not connected, 55 with a problem"), "{page}");
+    assert!(page.contains("<b>With a problem:</b> edge-42, "), "{page}");
 }
 
 #[test]

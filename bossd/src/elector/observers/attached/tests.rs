@@ -1,5 +1,7 @@
 //! Tests the lists of the members, and their sum.
 
+use control::model::Observers;
+
 use super::*;
 use crate::elector::peers::health::Health;
 
@@ -163,19 +165,56 @@ fn an_observer_that_has_moved_is_not_gone_when_its_next_member_is() {
 #[test]
 fn those_that_are_gone_are_counted_although_their_names_do_not_fit() {
     let alpha = Attached::default();
-    for number in 0..333 {
+    for number in 0..533 {
         let name = format!("{number:w>63}");
         let connection = alpha.add(&name, 1, report(true, None));
-        if number < 100 {
+        if number < 300 {
             alpha.set(&name, connection, None);
         }
     }
     let all = sum_after(11, &[&alpha]);
-    assert!(all.gone.len() < 100);
+    assert!(all.gone.len() < 300);
     assert_eq!(
         all.sums().as_deref(),
-        Some("233 attached observers, 100 gone within the last hour")
+        Some("233 attached observers, 300 gone within the last hour")
     );
     let told = alpha.told();
     assert_eq!(ObserverList::of_bytes(&told.bytes.expect("some")).expect("valid"), *told.list);
+}
+
+#[test]
+fn those_that_are_gone_are_named_although_the_names_of_the_others_do_not_fit() {
+    let (alpha, beta) = (Attached::default(), Attached::default());
+    let name = |number| format!("{number:w>63}");
+    for number in 0..1_000 {
+        let connection = alpha.add(&name(number), 1, report(true, None));
+        if number >= 100 {
+            alpha.set(&name(number), connection, None);
+        }
+        // Most have moved.
+        if number >= 120 {
+            beta.add(&name(number), 1, report(true, None));
+        }
+    }
+    beta.tell(clock::now(), |_| false);
+    let elsewhere = Whereabouts::of([&*beta.told().list]);
+    alpha.tell(clock::now().plus(MOVES_WITHIN), |name| elsewhere.may_have(name));
+    let all = sum_after(11, &[&alpha, &beta]);
+    assert!(all.unnamed() > 0);
+    assert_eq!(all.to_look_at(), Vec::from_iter((100..120).map(name)));
+    assert_eq!(all.sums().as_deref(), Some("980 attached observers, 20 gone within the last hour"));
+}
+
+#[test]
+fn a_problem_of_nearly_all_does_not_hide_that_of_one() {
+    let members = [Attached::default(), Attached::default()];
+    for number in 0..1_000 {
+        let trouble = match number {
+            900 => "web-900: its disk is full".to_owned(),
+            _ => format!("the certificate of web-{number} expires in {} days", number % 30),
+        };
+        members[number % 2].add(&format!("web-{number}"), 1, report(true, Some(&trouble)));
+    }
+    let all = sum_after(0, &[&members[1], &members[0]]);
+    assert_eq!((all.troubled[0].problem(), all.to_look_at().len()), ("its disk is full", 1_000));
 }

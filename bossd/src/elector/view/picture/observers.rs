@@ -9,7 +9,7 @@ use election::Members;
 use super::Background;
 use crate::config::is_own_copy;
 use crate::elector::observers::Observers;
-use crate::elector::observers::attached::{ObserverList, sum};
+use crate::elector::observers::attached::{ObserverList, Whereabouts, sum};
 use crate::elector::observers::follow::DETACHED;
 use crate::elector::peers::wire::Said;
 use crate::elector::view::posture::detached;
@@ -21,6 +21,15 @@ impl Background {
     /// Adds up the observers of this member and those that the other members report. An observer does not
     /// know the others.
     pub(super) fn attached_observers(&self, members: &Members) -> model::Observers {
+        sum(self.observer_lists(members).iter().map(|(member, list)| (member.clone(), &**list)))
+    }
+
+    /// Returns which observers are attached to these members.
+    pub(in crate::elector) fn whereabouts(&self, members: &Members) -> Whereabouts {
+        Whereabouts::of(self.observer_lists(members).iter().map(|(_, list)| &**list))
+    }
+
+    fn observer_lists(&self, members: &Members) -> Vec<(String, Arc<ObserverList>)> {
         let mut lists = match &self.observers {
             Observers::Accepts(attached) => vec![(self.me().to_string(), attached.told().list)],
             Observers::None | Observers::Follows(_) => Vec::new(),
@@ -30,7 +39,7 @@ impl Background {
             let list = bytes.and_then(|bytes| ObserverList::of_bytes(bytes).ok());
             lists.extend(list.map(|list| (name.to_string(), Arc::new(list))));
         }
-        sum(lists.iter().map(|(member, list)| (member.clone(), &**list)))
+        lists
     }
 
     /// Returns the list of the observers of this member, for the others.

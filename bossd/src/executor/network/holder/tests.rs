@@ -242,7 +242,10 @@ fn a_link_local_address_on_another_interface_is_another_address() {
         let mut host = Host::with(&["fe80::1/64"]);
         host.holder.host.held = held;
         host.addresses = found.to_vec();
-        host.order(NetworkOrder::CleanUp { recorded: vec![placed("fe80::1/64 eth0")], acted: true });
+        host.order(NetworkOrder::CleanUp {
+            recorded: vec![placed("fe80::1/64 eth0")],
+            acted: true,
+        });
         assert_eq!(host.remove(2), Ok(()));
         let status = host.status("fe80::1/64");
         assert_eq!((status.is_set, status.trouble), (false, None));
