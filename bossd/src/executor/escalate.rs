@@ -89,12 +89,14 @@ pub(super) async fn run(
             let limit = clock::now().plus(*timeout);
             let tasks = tasks.end_at_once(epoch, limit);
             let ended = command(argv, &facts, limit, &runner).await;
-            // The command need not know the tasks, because bossd has started them.
-            tasks.await;
-            let of_tasks = runner.survivors().tasks_still_there().await;
-            let ended = ended.and_then(|what| survived_by(&of_tasks, what));
-            // The same holds for the virtual addresses.
+            // The command need not know the virtual addresses and the tasks, because they are bossd's own.
             let removed = removed_by(&network, epoch, limit).await;
+            tasks.await;
+            let ended = match ended {
+                // It may just have freed a task that a disk has held.
+                Ok(what) => survived_by(&runner.survivors().tasks_left_at(limit).await, what),
+                Err(why) => Err(why),
+            };
             Some(ended.and_then(|what| without_addresses(removed, what)))
         }
     };

@@ -40,6 +40,8 @@ pub(super) struct Holder {
     list_at: Option<Moment>,
     /// Why the last list has failed.
     unlisted: Option<Errno>,
+    /// How many lists have failed since the last complete one.
+    failed_lists: u32,
     /// What bossd has set and not yet removed, each with the last attempt to remove it if that has
     /// failed.
     ours: BTreeMap<Spot, Option<KernelRefusal>>,
@@ -118,6 +120,7 @@ impl Holder {
             found: Vec::new(),
             list_at: Some(Moment::default()),
             unlisted: None,
+            failed_lists: 0,
             ours: BTreeMap::new(),
             sets_again: false,
             left: None,

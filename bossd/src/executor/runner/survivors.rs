@@ -141,10 +141,14 @@ impl Survivors {
         self.known().into_iter().filter(|pid| of_job.contains(pid)).collect()
     }
 
-    /// Returns those that may belong to a task, and still exist.
-    pub async fn tasks_still_there(&self) -> Vec<i32> {
-        if !self.known_of_tasks().is_empty() {
+    /// Waits for the end of those that may belong to a task. Returns those that still exist at the `limit`.
+    pub async fn tasks_left_at(&self, limit: Moment) -> Vec<i32> {
+        while !self.known_of_tasks().is_empty() {
             self.after_a_look(GLANCE).await;
+            if self.known_of_tasks().is_empty() || limit.over_when_either(clock::now()) {
+                break;
+            }
+            let _ = clock::pause(GLANCE).await;
         }
         self.known_of_tasks()
     }
@@ -328,8 +332,7 @@ mod tests {
         assert_eq!(survivors.known_of_job(), [40]);
         survivors.search_ended(1, &[ended]);
         assert_eq!(survivors.known_of_job(), [ended]);
-        survivors.look();
-        assert!(survivors.tasks_still_there().await.is_empty());
+        assert!(survivors.tasks_left_at(clock::now().plus(Span::from_secs(20))).await.is_empty());
         assert!(survivors.outlived_demote().is_empty(), "no hook has to be called again");
     }
 

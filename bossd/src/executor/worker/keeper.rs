@@ -349,7 +349,12 @@ async fn end_programs(
     for (whose, survivors) in survivors {
         let mut environs = whose.search();
         survivors.add_of_tasks(&environs.search(left.clone()).await.having);
-        survivors.add_of_tasks(environs.held());
+        if was_exclusive {
+            survivors.add_of_tasks(environs.held());
+        } else {
+            // They are checks, which keep neither an escalation nor an operator from ending a demote.
+            survivors.add(environs.held());
+        }
         // From this look on, a later process with the same id is not taken for one of them.
         survivors.still_there().await;
     }

@@ -73,13 +73,17 @@ impl Holder {
             Ok(listed) => listed,
             Err(errno) => {
                 self.list_at = Some(now.plus(LIST_AGAIN));
-                // The kernel works, and its messages tell about the interfaces meanwhile.
-                let is_only_busy = errno == INTERRUPTED && !self.interfaces.is_empty();
+                self.failed_lists = self.failed_lists.saturating_add(1);
+                // The kernel's messages tell about the interfaces meanwhile, but some may have been lost.
+                let is_only_busy = errno == INTERRUPTED
+                    && !self.interfaces.is_empty()
+                    && self.failed_lists <= MOST_INTERRUPTED;
                 self.unlisted = (!is_only_busy).then_some(errno);
                 return;
             }
         };
         (self.list_at, self.unlisted, self.found) = (None, None, addresses);
+        self.failed_lists = 0;
         let numbers: BTreeSet<u32> = interfaces.iter().map(|interface| interface.number).collect();
         self.interfaces.retain(|number, _| numbers.contains(number));
         for interface in interfaces {
@@ -205,3 +209,5 @@ pub(in super::super) const NO_ANSWER: Errno = Errno::ETIMEDOUT;
 pub(in super::super) const INTERRUPTED: Errno = Errno::EAGAIN;
 /// How long to wait after a list that has failed.
 const LIST_AGAIN: Span = Span::from_millis(100);
+/// After so many interrupted lists in a row, the state of the interfaces counts as unknown.
+const MOST_INTERRUPTED: u32 = 10;

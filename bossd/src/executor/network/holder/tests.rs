@@ -269,12 +269,20 @@ fn a_reload_finds_out_whether_a_new_address_is_set_now() {
 
 /// A host with many containers may change its interfaces during each attempt.
 #[test]
-fn a_list_that_is_interrupted_does_not_fail_the_interfaces() {
+fn a_list_that_is_interrupted_fails_the_interfaces_only_if_that_goes_on() {
     let mut host = Host::acting(ALONE);
     host.holder.handle_list(host.now, Err(INTERRUPTED));
     assert_eq!(host.holder.state_of("eth0"), Ok(()));
     host.now = host.now.plus(Span::from_secs(1));
     assert_eq!(host.holder.next_step(host.now), Some(KernelStep::List));
+    for _ in 0..10 {
+        host.holder.handle_list(host.now, Err(INTERRUPTED));
+    }
+    assert!(host.holder.state_of("eth0").is_err());
+    host.now = host.now.plus(Span::from_secs(1));
+    host.go();
+    host.holder.handle_list(host.now, Err(INTERRUPTED));
+    assert_eq!(host.holder.state_of("eth0"), Ok(()));
     host.holder.handle_list(host.now, Err(NO_ANSWER));
     assert!(host.holder.state_of("eth0").is_err());
 }

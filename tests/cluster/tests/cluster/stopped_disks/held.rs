@@ -101,6 +101,21 @@ fn an_escalation_does_not_take_the_place_of_a_held_task() {
 }
 
 #[test]
+fn an_escalation_succeeds_if_it_frees_a_held_task_in_time() {
+    let mut plan = harness::plan(&["alpha"]);
+    "profile = \"lan\"\nfence-window = \"5s\"".clone_into(&mut plan.timing);
+    let mut bed = Bed::prepare(&plan);
+    escalate_with(&bed, 0, &["/bin/true"], "3s");
+    let test = "an_escalation_succeeds_if_it_frees_a_held_task";
+    let Some((disk, _)) = start_with_a_held_task(&mut bed, test) else { return };
+    kill(bed.node(0).elector().expect("it runs"), Signal::SIGKILL).expect("ours");
+    bed.logged(0, "escalation-command succeeded");
+    disk.set_content_stalled(false);
+    let told = bed.logged(0, "in place of the demote hooks");
+    assert!(!told.contains("survived SIGKILL"), "{told}");
+}
+
+#[test]
 fn an_operator_cannot_declare_the_end_of_a_held_task() {
     let mut bed = Bed::prepare(&harness::plan(&["alpha"]));
     let test = "an_operator_cannot_declare_the_end_of_a_held_task";
