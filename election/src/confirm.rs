@@ -50,12 +50,13 @@ impl Snapshot {
         self.silence(node).is_some_and(|since| since >= self.silence_limit())
     }
 
-    /// Returns whether this node still waits for the other one: its claim is held, or a promise to
-    /// it runs.
+    /// Returns whether this node still waits for the other one: its claim is held and not released,
+    /// or a promise to it runs.
     pub fn is_waited_for(&self, node: &NodeId) -> bool {
         let claims = matches!(&self.state.claim, Claim::Held(held) if held.node == *node);
         let runs = self.promise_left > Span::ZERO;
-        claims || (runs && self.promise_to.as_ref() == Some(node))
+        (claims && self.released_claim.is_none())
+            || (runs && self.promise_to.as_ref() == Some(node))
     }
 
     /// Returns after which time without a heartbeat the other node counts as silent. That is before

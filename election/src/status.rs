@@ -4,7 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use crate::boss::{Phase, Wait};
-use crate::cluster_state::ClusterState;
+use crate::cluster_state::{Claim, ClusterState};
 use crate::eligibility::Ineligible;
 use crate::fence_window::FenceWindow;
 use crate::follower::LeaderPhase;
@@ -55,6 +55,9 @@ pub struct Snapshot {
     pub phase: Phase,
     pub term: Term,
     pub state: Arc<ClusterState>,
+    /// W2: the epoch of the claim, if its node has released it or was confirmed to be off. The claim stays
+    /// until a leader can become boss.
+    pub released_claim: Option<Epoch>,
     /// Whether the current version is committed. `None` if this node does not lead.
     pub committed: Option<bool>,
     /// The rest of the lease, if this node leads.
@@ -131,6 +134,10 @@ impl Node {
             phase: self.phase,
             term: self.hard.term,
             state: self.hard.state.clone(),
+            released_claim: match &self.hard.state.claim {
+                Claim::Held(held) => self.has_released(held).then_some(held.epoch),
+                _ => None,
+            },
             committed: self.committed(),
             lease_left: lease.map(|lease| lease.left(now)),
             promise_left: self.promise.left(now),

@@ -15,7 +15,7 @@ use std::path::Path;
 use std::process::Stdio;
 use std::rc::Rc;
 
-use election::Span;
+use election::{Moment, Span};
 use nix::sys::signal::{Signal, kill, killpg};
 use nix::unistd::Pid;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWriteExt, BufReader};
@@ -96,6 +96,7 @@ async fn carry_out(
         }
         _ = clock::pause(*timeout) => return Err(format!("{program} could not be checked in time")),
     }
+    check_age(order)?;
     info!("running {program} to make sure that {} is off", order.target);
     let command = command(unit.then_some(*timeout), program, arguments, order, cluster, node);
     // Without this, the code that reaps orphans of hooks would take its exit status.
@@ -105,32 +106,33 @@ async fn carry_out(
             return Err(format!("{program} could not be started: its disk does not answer"));
         }
     };
-    let pid = child.id().unwrap_or_default();
+    let mut group = RunningGroup(child.id().map(|pid| Pid::from_raw(pid.cast_signed())));
     let left = limit.left_until_either(clock::now());
     let mut in_unit = None;
     // These are not waited for: a process that the command has left may keep a pipe open.
     tokio::spawn(log_output(program.clone(), child.stderr.take()));
     let ended = async {
         // After an error, systemd-run says why, and fails.
-        let output =
-            if unit { open_gate(&mut child, &mut in_unit).await.ok() } else { child.stdout.take() };
+        let output = if unit {
+            open_gate(&mut child, order, &mut in_unit).await.ok()
+        } else {
+            child.stdout.take()
+        };
         tokio::spawn(log_output(program.clone(), output));
         child.wait().await
     };
     tokio::select! {
-        status = ended => match status {
-            Ok(status) if status.success() => Ok(()),
-            Ok(status) => Err(format!("{program} ended with {status}")),
-            Err(error) => Err(format!("{program}: {error}")),
-        },
+        status = ended => {
+            group.0 = None;
+            match status {
+                Ok(status) if status.success() => Ok(()),
+                Ok(status) => Err(format!("{program} ended with {status}")),
+                Err(error) => Err(format!("{program}: {error}")),
+            }
+        }
         _ = clock::pause(left) => {
             warn!("{program} for {} is killed after {timeout}", order.target);
-            // Kills only the process group: a search through all descendants would also kill
-            // processes that a running hook has started. Processes that have left the group
-            // continue.
-            if pid > 0 {
-                let _ = killpg(Pid::from_raw(pid.cast_signed()), Signal::SIGKILL);
-            }
+            drop(group);
             if let Some(process) = in_unit
                 && process.may_live().await
             {
@@ -144,12 +146,40 @@ async fn carry_out(
     }
 }
 
-/// Opens the gate when the unit is there, notes its `process`, and returns its output. If this is dropped
-/// before, the gate stays closed.
-async fn open_gate(child: &mut Child, process: &mut Option<Watched>) -> io::Result<ChildStdout> {
+/// Fails if the peer may be back since the order, and even be the boss. The elector judges the loss anew.
+fn check_age(order: &FenceOrder) -> Result<(), String> {
+    let is_old = Moment::from(order.given).plus(START_WITHIN).over_when_either(clock::now());
+    if is_old { Err(format!("it could not be started within {START_WITHIN}")) } else { Ok(()) }
+}
+
+const START_WITHIN: Span = Span::from_secs(5);
+
+/// The process group of a command that has not ended. It is killed when this is dropped, also if bossd stops.
+/// Processes that have left the group continue: a search through all descendants would also kill those
+/// that a running hook has started.
+struct RunningGroup(Option<Pid>);
+
+impl Drop for RunningGroup {
+    fn drop(&mut self) {
+        if let Some(group) = self.0 {
+            let _ = killpg(group, Signal::SIGKILL);
+        }
+    }
+}
+
+/// Opens the gate when the unit is there, notes its `process`, and returns its output. If this fails or is
+/// dropped before, the gate stays closed.
+async fn open_gate(
+    child: &mut Child,
+    order: &FenceOrder,
+    process: &mut Option<Watched>,
+) -> io::Result<ChildStdout> {
     let pipes = child.stdin.take().zip(child.stdout.take());
     let (mut stdin, mut stdout) = pipes.ok_or(io::ErrorKind::BrokenPipe)?;
     *process = Watched::find(gate::greeting(&mut stdout).await?).await;
+    check_age(order)
+        .inspect_err(|why| warn!("the fence command: {why}"))
+        .map_err(io::Error::other)?;
     stdin.write_all(gate::GO).await?;
     Ok(stdout)
 }
@@ -221,10 +251,24 @@ mod tests {
     use std::os::unix::fs::PermissionsExt;
 
     use super::*;
-    use crate::executor::bench::write_script;
+    use crate::executor::bench::{eventually, write_script};
     use crate::testing::{alone, logged};
 
     async fn run(script: &str, mode: u32, timeout: Span) -> (Result<(), String>, String) {
+        run_for(order(clock::now()), script, mode, timeout).await
+    }
+
+    fn order(given: Moment) -> FenceOrder {
+        let (target, address) = ("beta".to_owned(), "10.0.0.2:26770".to_owned());
+        FenceOrder { run: 1, target, address, epoch: Some(7), given: given.into() }
+    }
+
+    async fn run_for(
+        order: FenceOrder,
+        script: &str,
+        mode: u32,
+        timeout: Span,
+    ) -> (Result<(), String>, String) {
         let home = tempfile::tempdir().expect("a directory");
         fs::set_permissions(home.path(), Permissions::from_mode(0o755)).expect("ours");
         let program = home.path().join("fence");
@@ -232,12 +276,6 @@ mod tests {
         fs::set_permissions(&program, Permissions::from_mode(mode)).expect("ours");
         let argv = vec![program.display().to_string(), "off".to_owned()];
         let fence = FenceConfig { argv, timeout };
-        let order = FenceOrder {
-            run: 1,
-            target: "beta".to_owned(),
-            address: "10.0.0.2:26770".to_owned(),
-            epoch: Some(7),
-        };
         let outcome = carry_out(false, &fence, &order, "web", "alpha", &Spared::default()).await;
         (outcome, fs::read_to_string(home.path().join("said")).unwrap_or_default())
     }
@@ -266,6 +304,28 @@ mod tests {
         assert!(outcome.is_err(), "it cannot be run");
     }
 
+    /// The executor was frozen meanwhile.
+    #[tokio::test]
+    async fn an_old_order_runs_no_fence_command() {
+        let old = order(clock::now().minus(START_WITHIN));
+        let (outcome, said) = run_for(old, "echo run >\"$d/said\"", 0o755, SOON).await;
+        assert!(outcome.expect_err("it is old").contains("could not be started within"));
+        assert_eq!(said, "");
+    }
+
+    #[tokio::test]
+    async fn a_fence_command_that_is_given_up_ends_with_its_group() {
+        let home = tempfile::tempdir().expect("a directory");
+        let file = home.path().join("child");
+        let child = || fs::read_to_string(&file).ok()?.trim().parse().ok();
+        let script = format!("sleep 60 & echo $! >{}; wait", file.display());
+        tokio::select! {
+            ended = run(&script, 0o755, SOON) => panic!("{ended:?}"),
+            () = eventually(|| child().is_some()) => {}
+        }
+        eventually(|| child().and_then(Watched::of).is_none()).await;
+    }
+
     #[test]
     fn the_output_of_a_fence_command_is_logged_with_its_name_up_to_a_limit() {
         alone(|| {
@@ -286,12 +346,7 @@ mod tests {
     #[test]
     fn arguments_arrive_as_they_are_written_also_through_systemd() {
         let arguments = ["pa$word", "${HOME}", "$$"].map(str::to_owned);
-        let order = FenceOrder {
-            run: 1,
-            target: "beta".to_owned(),
-            address: "10.0.0.2:26770".to_owned(),
-            epoch: None,
-        };
+        let order = order(clock::now());
         let words = |unit| {
             let command = command(unit, "/sbin/fence", &arguments, &order, "web", "alpha");
             let words = command.as_std().get_args().map(|word| word.to_string_lossy().into_owned());

@@ -341,6 +341,8 @@ pub struct FenceOrder {
     pub address: String,
     /// The epoch of its claim, if it has one.
     pub epoch: Option<u64>,
+    /// When the elector has decided it.
+    pub given: MomentDoc,
 }
 
 /// Facts about the cluster that hooks get.

@@ -176,6 +176,7 @@ impl Fences {
                 target: node.to_string(),
                 address: member.map_or_default(|member| member.address.to_string()),
                 epoch: loss.epoch,
+                given: now.into(),
             });
             silence.stage = FenceStage::Runs(FenceRun { number: self.last, failures, loss });
         }

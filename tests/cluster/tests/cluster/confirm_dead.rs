@@ -1,10 +1,14 @@
 //! `bossctl confirm-dead`: nodes that are not heard, and nodes that others still hear.
 
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt;
+
 use bossctl::playground::cluster::Plan;
+use control::model::Kind;
 use harness::until;
 
 use crate::orders::{name, run, says, start, start_plan};
-use crate::steps::quick;
+use crate::steps::{drain, leads_and_nobody_acts, quick, renewals};
 
 #[test]
 fn a_node_can_be_confirmed_dead_only_if_it_is_not_heard() {
@@ -65,4 +69,30 @@ fn a_confirmation_that_a_node_is_off_is_ignored_by_nodes_that_hear_it() {
     bed.logged(wrong, "was confirmed to be off: the confirmation is revoked");
     bed.agree_on(&boss);
     bed.judge(Some(&boss));
+}
+
+/// The fence command would power it off otherwise, when an operator stops it for a repair.
+#[test]
+fn no_node_waits_for_a_former_boss_that_has_released_a_claim_which_nobody_could_replace() {
+    let mut plan = quick(&["alpha", "beta", "gamma"]);
+    plan.members[2].kind = Kind::Witness;
+    let (mut bed, boss) = start_plan(&plan);
+    renewals(&mut bed, &boss, 10);
+    drain(&bed, boss.index, &name(&bed, 1 - boss.index)).expect("the boss could");
+    renewals(&mut bed, &boss, 10);
+    bed.host_dies(boss.index);
+    // It can demote with the copies of its hooks, but cannot be boss again.
+    let hooks = bed.node(boss.index).dir.join("hooks.d");
+    fs::set_permissions(hooks, Permissions::from_mode(0o777)).expect("ours");
+    bed.start_node(boss.index).expect("started");
+    bed.logged(boss.index, &format!("demoted epoch {}", boss.epoch));
+    bed.until("its return", |seen| (seen[2].status()?.quorum.connected == 3).then_some(()));
+    let leader = leads_and_nobody_acts(&mut bed);
+    bed.host_dies(boss.index);
+    let vouch = ["confirm-dead", &boss.name, "--yes", &boss.name];
+    let said = until("its silence", || {
+        let (output, _) = run(&bed, leader, &vouch);
+        output.status.success().then(|| String::from_utf8_lossy(&output.stdout).into_owned())
+    });
+    assert!(said.contains("no node was waiting for it"), "{said}");
 }

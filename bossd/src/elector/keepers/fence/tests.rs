@@ -126,13 +126,18 @@ fn no_fence_command_runs_unless_the_cluster_waits_for_a_lost_boss() {
     heard.promise_left = heard.state.timing.promise();
     let mut released = lost();
     change(&mut released, |state| state.claim = Claim::None);
+    let reported = Snapshot { released_claim: Some(election::Epoch(7)), ..lost() };
     let mut paused = lost();
     change(&mut paused, |state| {
         state.paused = Some(Paused { until: None, reason: String::new() });
     });
-    for (snapshot, why) in
-        [(connected, "connected"), (heard, "heard"), (released, "released"), (paused, "paused")]
-    {
+    for (snapshot, why) in [
+        (connected, "connected"),
+        (heard, "heard"),
+        (released, "released"),
+        (reported, "reported"),
+        (paused, "paused"),
+    ] {
         assert_eq!(ever_run(&snapshot), 0, "{why}");
     }
 }

@@ -126,6 +126,7 @@ pub(crate) fn snapshot() -> Snapshot {
         phase: election::Phase::Idle,
         term: Term(EPOCH),
         state: Arc::new(state()),
+        released_claim: None,
         committed: None,
         lease_left: None,
         promise_left: Span::from_millis(381),
