@@ -46,7 +46,7 @@ fn start_all(
     // This fails in time if a unit waits for a disk that does not exist.
     let end = begun + limit.saturating_sub(to_tell(limit, MOST_TO_TELL));
     let ordered = systemd.until(end).order(&["start", target]);
-    let patience = end.min(Instant::now() + PATIENCE);
+    let mut patience = end.min(Instant::now() + PATIENCE);
     let mut tries = Tries::new();
     loop {
         let now = asks.ask(&mut followers, &verdict::ASKED)?;
@@ -57,6 +57,17 @@ fn start_all(
         match judge(&followers, &before, &now, &mut tries, is_over) {
             StartResult::All => return ordered.map_err(|why| why + &not_ready(&followers, &now)),
             StartResult::NotYet => std::thread::sleep(BETWEEN_LOOKS),
+            StartResult::Queued(_) if Instant::now() < end => {
+                // Its time begins with its start.
+                patience = end.min(Instant::now() + PATIENCE);
+                std::thread::sleep(BETWEEN_LOOKS);
+            }
+            StartResult::Queued(unit) => {
+                return Err(format!(
+                    "{unit} still waits for other units{}: see `systemctl list-jobs`",
+                    not_ready(&followers, &now)
+                ));
+            }
             StartResult::Not(units) => return Err(describe(&asks, &units, since_s)),
         }
     }
@@ -104,6 +115,8 @@ enum StartResult {
     All,
     /// The result is not known yet.
     NotYet,
+    /// The start of this unit waits for others.
+    Queued(String),
     /// These units do not run.
     Not(Vec<Failure>),
 }
@@ -129,7 +142,7 @@ fn judge(
 ) -> StartResult {
     let now_us = now_us();
     let nothing = Properties::new();
-    let (mut fail, mut waits) = (Vec::new(), false);
+    let (mut fail, mut waits, mut queued) = (Vec::new(), false, None);
     for unit in followers.started() {
         let [before, now] =
             [before, now].map(|properties| properties.get(unit).unwrap_or(&nothing));
@@ -137,6 +150,7 @@ fn judge(
         match verdict::of_start(unit, before, now, now_us) {
             Verdict::Runs => {}
             Verdict::Young => waits = true,
+            Verdict::Queued => queued = Some(unit.clone()),
             Verdict::Restarted => {
                 if is_over {
                     // Its reason was seen only if a look came between its end and its next start.
@@ -156,10 +170,11 @@ fn judge(
             Verdict::NotBegun => fail.push(failure(None)),
         }
     }
-    match (fail.is_empty(), waits && !is_over) {
-        (false, _) => StartResult::Not(fail),
-        (true, true) => StartResult::NotYet,
-        (true, false) => StartResult::All,
+    match queued {
+        _ if !fail.is_empty() => StartResult::Not(fail),
+        Some(unit) => StartResult::Queued(unit),
+        None if waits && !is_over => StartResult::NotYet,
+        None => StartResult::All,
     }
 }
 

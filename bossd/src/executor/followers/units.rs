@@ -176,7 +176,7 @@ impl Followers {
         if !is_target(unit) {
             return;
         }
-        for name in names(properties, &["Wants", "Requires"]) {
+        for name in names(properties, &["Wants", "Requires"]).filter(|name| can_stop(name)) {
             // Targets that it only depends on, such as the network's, also belong to others.
             if !is_target(&name) || self.units.contains_key(&name) {
                 *self.units.entry(name).or_insert(false) |= is_started;
@@ -257,6 +257,11 @@ pub(super) fn names(properties: &Properties, keys: &[&str]) -> impl Iterator<Ite
 fn unquoted(name: &str) -> String {
     let quoted = name.strip_prefix('"').and_then(|name| name.strip_suffix('"'));
     quoted.map_or_else(|| name.to_owned(), |name| name.replace(r"\\", r"\"))
+}
+
+/// A target requires the root file system if it has `RequiresMountsFor=`.
+fn can_stop(unit: &str) -> bool {
+    !["-.mount", "-.slice", "system.slice"].contains(&unit) && !unit.ends_with(".device")
 }
 
 fn is_target(unit: &str) -> bool {

@@ -2,6 +2,7 @@
 //! the units uses it, and so do the checks during a reign.
 
 use super::systemctl::Properties;
+use super::units::job_of;
 
 /// The properties to query for it.
 pub(super) const ASKED: [&str; 18] = [
@@ -36,8 +37,10 @@ pub(super) enum Verdict {
     Restarted,
     /// It does not run at the moment, and systemd continues to try.
     Tries(String),
+    /// Its start waits for other units. The target does not wait for a unit that comes after it.
+    Queued,
     /// systemd reports no start and no failure of the unit itself: one of its dependencies is
-    /// missing, or has not started yet.
+    /// missing.
     NotBegun,
     /// It does not run, for this reason.
     Fails(String),
@@ -64,6 +67,8 @@ pub(super) fn of_start(unit: &str, before: &Properties, now: &Properties, now_us
             {
                 // Its configuration says to run only if the condition is met.
                 Verdict::Runs
+            } else if job_of(now).is_some() {
+                Verdict::Queued
             } else {
                 Verdict::NotBegun
             }
@@ -245,6 +250,7 @@ mod tests {
         let same = "ActiveState=inactive InactiveExitTimestampMonotonic=5 ConditionResult=no";
         assert_eq!(start(same, same), Verdict::NotBegun);
         assert_eq!(start("", "ActiveState=inactive"), Verdict::NotBegun);
+        assert_eq!(start("", "ActiveState=inactive Job=7"), Verdict::Queued);
         let needed = |now: &str| of_needed("srv.mount", &properties(now));
         assert_eq!(needed(same), Verdict::NotBegun, "it is needed all the time");
         assert_eq!(needed("ActiveState=active"), Verdict::Runs);

@@ -205,6 +205,31 @@ fn ends_and_comes_back(machine: &Machine) {
     machine.done("systemctl start job.service");
 }
 
+/// The target waits for neither of them, and the start of the second one is only queued at first.
+const IN_TURN: &str = "printf '[Unit]\\nAfter=boss.target\\n[Service]\\nType=oneshot\\n\
+    ExecStart=sh -c \"until [ -e /run/ready ]; do sleep 0.01; done\"\\n' >base.service
+    printf '[Unit]\\nWants=base.service\\nAfter=boss.target base.service\\n\
+    [Service]\\nExecStart=sleep 86420\\n' >app.service";
+
+#[test]
+fn a_promote_waits_for_a_follower_whose_start_is_queued() {
+    let Some((tree, packages)) = possible() else { return };
+    let site = Site::configured_some(&tree, &packages, 1);
+    let machine = site.machine(0);
+    follows(machine, "app.service", IN_TURN);
+    let promote = call(machine, "promote", "BOSS_DEADLINE_MS=3000");
+    assert!(!promote.success && promote.text.contains("still waits for"), "{}", promote.text);
+    // The first one ends some time after the target was started again.
+    machine.done(
+        "systemctl stop boss.target app.service base.service
+         systemd-run --quiet sh -c 'until systemctl -q is-active boss.target; do sleep 0.01; done
+             systemctl list-jobs; systemctl list-jobs; touch /run/ready'",
+    );
+    let promote = call(machine, "promote", "BOSS_DEADLINE_MS=20000");
+    assert!(promote.success, "{}", promote.text);
+    assert_eq!(machine.property("app.service", "ActiveState"), "active");
+}
+
 /// Calls the hook of the target as bossd does.
 pub(crate) fn call(machine: &Machine, event: &str, environment: &str) -> systemd::Output {
     let run = "BOSS_RUN_DIRECTORY=/run/boss";

@@ -68,6 +68,17 @@ fn a_service_that_leaves_virtual_machines_running_is_named_with_what_to_do() {
 }
 
 #[test]
+fn a_follower_that_the_end_of_another_one_starts_is_named() {
+    for (by, key) in [("OnSuccessOf", "OnSuccess="), ("OnFailureOf", "OnFailure=")] {
+        let look =
+            judged(&[unit("dump.service", &[]), unit("up.service", &[(by, "dump.service")])]);
+        let what = look.outlived.expect("a demote ends the first one");
+        assert!(what.starts_with("up.service") && what.contains("dump.service"), "{what}");
+        assert!(what.contains(key), "{what}");
+    }
+}
+
+#[test]
 fn a_check_that_began_before_the_hooks_ended_does_not_count() {
     assert!(tells_of_now((0, Some(3)), (0, Some(3)), false), "idle all the time");
     assert!(!tells_of_now((0, Some(3)), (0, None), false), "a promote has begun");

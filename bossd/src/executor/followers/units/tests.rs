@@ -31,6 +31,15 @@ fn parts_and_dependencies_of_a_target_follow_it_except_other_targets() {
     assert_eq!(started, ["a.service", "c.service", "d.timer"], "something else starts b.mount");
 }
 
+/// `RequiresMountsFor=` makes a target require the root file system.
+#[test]
+fn units_that_cannot_be_stopped_do_not_follow() {
+    let mut followers = Followers::of("boss.target", &[]);
+    let properties = "Requires=-.mount srv-db.mount dev-drbd0.device system.slice\n";
+    ask(&mut followers, &[("boss.target", properties)]);
+    assert_eq!(followers.units(), ["srv-db.mount"]);
+}
+
 #[test]
 fn units_that_a_follower_triggers_or_stops_follow_but_are_not_started() {
     let mut followers = Followers::of("boss.target", &[]);
