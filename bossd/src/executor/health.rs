@@ -355,6 +355,34 @@ mod tests {
         assert!(health.reason().contains("the check interface eth2 fails: it is down"));
     }
 
+    const OF_ETH1: &str = "[[check]]\nname = \"link\"\ninterface = \"eth1\"\nrise = 3\nfall = 3\n";
+
+    fn reload(health: &mut ServerHealth, lines: &str) {
+        let mut bench = Bench::new();
+        bench.configure(lines);
+        health.set_config(&bench.environment().config);
+    }
+
+    #[test]
+    fn a_reload_does_not_cut_short_the_tests_of_an_interface() {
+        let mut health = of_config(OF_ETH1);
+        health.set_interface(clock::now(), "eth1", Ok(()));
+        health.set_interface(clock::now(), "eth1", Err("it is down".to_owned()));
+        reload(&mut health, OF_ETH1);
+        assert_eq!(health.illness(), Illness::None);
+    }
+
+    #[test]
+    fn a_check_that_returns_does_not_use_an_old_state_of_its_interface() {
+        let mut health = of_config(OF_ETH1);
+        health.set_interface(clock::now(), "eth1", Err("it is down".to_owned()));
+        reload(&mut health, "");
+        reload(&mut health, OF_ETH1);
+        assert_eq!(health.checks[0].state, CheckState::Waiting);
+        health.set_interface(clock::now(), "eth1", Ok(()));
+        assert_eq!(health.checks[0].state, CheckState::Ok);
+    }
+
     #[test]
     fn a_check_about_which_nothing_is_heard_fails_in_the_end() {
         let mut health = of_config(

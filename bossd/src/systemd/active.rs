@@ -17,6 +17,8 @@ const PROPERTIES: &str = "org.freedesktop.DBus.Properties";
 /// The state of one unit, as far as systemd has told it.
 #[derive(Debug)]
 pub struct ActiveState {
+    bus: Connection,
+    unit: String,
     stream: MessageStream,
     /// As `systemctl is-active` prints it.
     state: String,
@@ -28,9 +30,7 @@ impl ActiveState {
     /// Starts to listen, and asks for the present state. The connection must have subscribed to
     /// systemd's signals ([`super::unit::subscribe`]).
     pub async fn begin(bus: &Connection, unit: &str) -> zbus::Result<Self> {
-        let answer = bus.call_method(Some(SYSTEMD), AT, Some(MANAGER), "LoadUnit", &unit).await?;
-        let path: OwnedObjectPath = answer.body().deserialize()?;
-        let path = path.into_inner();
+        let path = path_of(bus, unit).await?;
         let rule = MatchRule::builder()
             .msg_type(Type::Signal)
             .sender(SYSTEMD)
@@ -44,7 +44,14 @@ impl ActiveState {
         let _ = bus.call_method(Some(SYSTEMD), path.clone(), Some(UNIT), "Ref", &()).await;
         let exists = property(bus, &path, "LoadState").await? != "not-found";
         let state = property(bus, &path, "ActiveState").await?;
-        Ok(Self { stream, state, exists })
+        Ok(Self { bus: bus.clone(), unit: unit.to_owned(), stream, state, exists })
+    }
+
+    /// Asks systemd whether the unit has another state than the signals have told. Its name may also have
+    /// become an alias of another unit.
+    pub async fn is_outdated(&self) -> zbus::Result<bool> {
+        let path = path_of(&self.bus, &self.unit).await?;
+        Ok(property(&self.bus, &path, "ActiveState").await? != self.state)
     }
 
     /// Returns `Ok` if the unit is active, and otherwise what it is instead.
@@ -78,6 +85,12 @@ impl ActiveState {
             }
         }
     }
+}
+
+async fn path_of(bus: &Connection, unit: &str) -> zbus::Result<ObjectPath<'static>> {
+    let answer = bus.call_method(Some(SYSTEMD), AT, Some(MANAGER), "LoadUnit", &unit).await?;
+    let path: OwnedObjectPath = answer.body().deserialize()?;
+    Ok(path.into_inner())
 }
 
 async fn property(
@@ -156,7 +169,9 @@ mod tests {
             ("failed", Err("failed")),
             ("active", Ok(())),
         ] {
+            assert!(!unit.is_outdated().await.expect("it answers"));
             web.get_mut().await.active = state;
+            assert!(unit.is_outdated().await.expect("it answers"), "there was no signal");
             let told = web.get().await.active_state_changed(web.signal_emitter()).await;
             told.expect("told");
             assert!(unit.changed().await);

@@ -24,6 +24,7 @@ pub(super) struct Interfaces {
 
 #[derive(Debug)]
 struct InterfaceCheck {
+    config: CheckConfig,
     interface: String,
     verdict: CheckVerdict,
 }
@@ -51,20 +52,27 @@ impl Interfaces {
         CheckConfig::of_interfaces(self.named.union(&self.used), given)
     }
 
-    /// Takes over all checks, with what is known about their interfaces. Returns the results.
+    /// Takes over all checks, with what is known about their interfaces. Returns the new results. An unchanged
+    /// check goes on counting its tests.
     pub(super) fn set_checks<'c>(
         &mut self,
         checks: impl Iterator<Item = &'c CheckConfig>,
         now: Moment,
     ) -> Vec<Check> {
-        let checks = checks.filter_map(|check| match &check.kind {
-            CheckKind::Interface(interface) => Some(InterfaceCheck {
-                interface: interface.clone(),
-                verdict: CheckVerdict::new(check, clock::wall_s()),
-            }),
-            _ => None,
-        });
-        self.checks = checks.collect();
+        let mut before = std::mem::take(&mut self.checks);
+        for config in checks {
+            let CheckKind::Interface(interface) = &config.kind else { continue };
+            self.checks.push(match before.iter().position(|check| check.config == *config) {
+                Some(at) => before.swap_remove(at),
+                None => InterfaceCheck {
+                    config: config.clone(),
+                    interface: interface.clone(),
+                    verdict: CheckVerdict::new(config, clock::wall_s()),
+                },
+            });
+        }
+        // The thread tells nothing more about the others.
+        self.seen.retain(|name, _| self.checks.iter().any(|check| check.interface == *name));
         self.look(now, |_| true)
     }
 

@@ -177,6 +177,8 @@ impl Holder {
             }
         }
         (self.checked, self.own) = (interfaces, own);
+        // A reload may have made the permit's loop forget an interface.
+        self.told_interfaces.clear();
         self.find_places();
     }
 

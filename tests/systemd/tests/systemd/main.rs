@@ -31,6 +31,7 @@ mod runbook;
 mod services;
 mod starts;
 mod suspend;
+mod unit_checks;
 mod unit_ends;
 mod upgrades;
 mod varlink;

@@ -70,8 +70,9 @@ impl CheckSource for ProcessCheck {
             (listener, find(Path::new(PROC), &name))
         };
         let searched = self.search.run(search).await;
-        // On a host with many processes, a search takes some milliseconds.
-        self.rest = begun.elapsed(clock::now()).times(LEAST_PAUSE);
+        // On a host with many processes, a search takes some milliseconds. If it takes seconds, it has
+        // mostly waited.
+        self.rest = begun.elapsed(clock::now()).times(LEAST_PAUSE).min(LONGEST_REST);
         let Some((listener, NamedProcesses { is_there, descriptors })) = searched else {
             return Err("the kernel does not list the processes in time".to_owned());
         };
@@ -177,6 +178,7 @@ const LONGEST: usize = 15;
 const MOST: usize = 16;
 /// The pause after a search is at least as many times longer, so that searches take little of a processor.
 const LEAST_PAUSE: u64 = 50;
+const LONGEST_REST: Span = Span::from_secs(5);
 
 #[cfg(test)]
 mod tests {
