@@ -12,6 +12,7 @@ use super::addresses::removed;
 use super::attempts::{Survived, failure};
 use super::disks::{Disks, does_not_answer};
 use super::keepalived_state::KeepalivedState;
+use super::outcome::{HookOutcome, Step};
 use super::sequence::{DemoteLimit, run_demote, run_demote_again};
 use super::{Next, Outcome, PATIENCE, Running, Transitions, lines};
 use crate::clock;
@@ -19,8 +20,8 @@ use crate::config::Config;
 use crate::executor::blocking::run_within;
 use crate::executor::escalate::{self, Emergency};
 use crate::executor::worker::messages::Role;
-use crate::hooks::directory::Hook;
-use crate::hooks::plan::{HookContext, HookEvent, HookState, plan};
+use crate::hooks::directory::{Hook, HookKind};
+use crate::hooks::plan::{Call, HookContext, HookEvent, HookState, plan};
 use crate::local_task::spawn_local;
 
 /// How long a demote whose hooks are known waits for disks: it only has to ask for the units that
@@ -77,6 +78,8 @@ impl Transitions {
                 let _ = clock::pause(pause).await;
             }
             tasks.before_hooks().await;
+            // The scripts of a promote that has not begun have no copies, and may be why it has failed.
+            let has_scripts = started.is_none() || keepalived.borrow().was_master();
             let hooks = match to_demote(&disks, started, limit, &config, &keepalived).await {
                 Ok(hooks) => hooks,
                 Err(problem) => {
@@ -88,7 +91,8 @@ impl Transitions {
                 }
             };
             // The state is recorded only when all hooks have succeeded.
-            let scripts = keepalived.borrow_mut().calls_to_demote(&config, facts.priority);
+            let scripts = || keepalived.borrow_mut().calls_to_demote(&config, facts.priority);
+            let scripts = if has_scripts { scripts() } else { Vec::new() };
             let calls = plan(HookEvent::Demote, &hooks, &facts, None, &scripts);
             let failed = attempts.borrow().failed(epoch);
             survivors.demote_begins().await;
@@ -99,6 +103,9 @@ impl Transitions {
                 run_demote_again(&runner, &calls, limits, config.hooks.timeout).await
             };
             times.borrow_mut().record(&outcome.steps);
+            if misses_a_pipe(&calls, &outcome.steps) {
+                keepalived.borrow_mut().missed_pipe();
+            }
             survivors.add_of(&outcome.steps);
             survivors.add_of_promote(&outcome.left);
             tasks.after_hooks().await;
@@ -152,6 +159,13 @@ impl Transitions {
         let (spared, outcomes) = (self.spared.clone(), self.outcomes.clone());
         spawn_local(escalate::run(emergency, spared, outcomes));
     }
+}
+
+/// Returns whether the time was over before the turn of a pipe. Each call has a step.
+fn misses_a_pipe(calls: &[Call], steps: &[Step]) -> bool {
+    calls.iter().zip(steps).any(|(call, step)| {
+        matches!((&call.hook.kind, &step.outcome), (HookKind::Pipe { .. }, HookOutcome::NotRun))
+    })
 }
 
 /// Returns the hooks that a demote calls, or why none can be called. A disk that does not answer

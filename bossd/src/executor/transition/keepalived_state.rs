@@ -20,6 +20,8 @@ pub(super) struct KeepalivedState {
     /// What `told` is after the demote that has begun. It may be repeated many times, and the pipes
     /// get their line only once.
     of_demote: Option<Vec<Hook>>,
+    /// The last attempt of that demote had no time for a pipe.
+    has_missed_pipe: bool,
 }
 
 impl KeepalivedState {
@@ -70,12 +72,27 @@ impl KeepalivedState {
     /// Returns the scripts to call for a demote, which is recorded when it has succeeded.
     pub(super) fn calls_to_demote(&mut self, config: &Config, priority: u8) -> Vec<Hook> {
         let mut calls = self.calls(config, HookState::Backup, priority);
-        if self.of_demote.is_some() {
-            calls.retain(Hook::is_program);
-        } else {
+        if self.of_demote.is_none() {
             self.of_demote = Some(self.all(config, HookState::Backup, 0));
+        } else if !std::mem::take(&mut self.has_missed_pipe) {
+            calls.retain(Hook::is_program);
         }
         calls
+    }
+
+    /// Has the next attempt of the demote write to the pipes again.
+    pub(super) fn missed_pipe(&mut self) {
+        self.has_missed_pipe = true;
+    }
+
+    /// Returns whether a promote of this process has got as far as its calls.
+    pub(super) fn was_master(&self) -> bool {
+        self.of_master.is_some()
+    }
+
+    /// Records that the calls of the last change were cut short.
+    pub(super) fn cancelled(&mut self) {
+        self.told.clear();
     }
 
     /// Returns the scripts to call because this node is still boss.
@@ -105,8 +122,9 @@ impl KeepalivedState {
     /// Records that this node has demoted. Not called after a failed demote, which changes no
     /// state.
     pub(super) fn set_demoted(&mut self) {
-        let told = self.of_demote.take().unwrap_or_default();
-        *self = Self { state: Some(HookState::Backup), told, ..Self::default() };
+        if let Some(told) = self.of_demote.take() {
+            *self = Self { state: Some(HookState::Backup), told, ..Self::default() };
+        }
     }
 
     /// Records that nothing of this node is active any more. If an escalation or an operator has ended

@@ -113,6 +113,7 @@ impl Transitions {
                     found.unwrap_or_else(|| Err(does_not_answer(&config.hooks.directory)))
                 }
             };
+            let (mut is_change, was_cancelled) = (false, cancelled.clone());
             let calls = match found {
                 Ok((hooks, has_scripts)) => {
                     let scripts = match event {
@@ -127,7 +128,13 @@ impl Transitions {
                         | HookEvent::Fault
                         | HookEvent::Recover
                         | HookEvent::Stop => {
-                            keepalived.borrow_mut().change(&config, facts.state, facts.priority)
+                            let calls = keepalived.borrow_mut().change(
+                                &config,
+                                facts.state,
+                                facts.priority,
+                            );
+                            is_change = !calls.is_empty();
+                            calls
                         }
                         HookEvent::Reassert => {
                             keepalived.borrow().calls_to_reassert(&config, facts.priority)
@@ -164,6 +171,9 @@ impl Transitions {
                 run_notify(&runner, &calls, timeout, may_run, cancelled).await
             };
             survivors.add_of(&steps);
+            if is_change && *was_cancelled.borrow() {
+                keepalived.borrow_mut().cancelled();
+            }
             if let Some(readers) = readers {
                 readers.end().await;
             }

@@ -20,9 +20,9 @@ use crate::local_task::spawn_local;
 
 impl Transitions {
     /// Runs the promote hooks of `epoch`. A running `follow` is ended first, and a waiting one is
-    /// dropped because it names a former boss.
+    /// dropped if it names a former boss. A later one may be known if this order has waited for its record.
     pub(crate) fn promote(&mut self, epoch: Epoch) {
-        self.follow = None;
+        self.follow.take_if(|facts| facts.epoch.is_none_or(|followed| followed <= epoch.0));
         self.missed.forget_follow();
         (self.promoted, self.reassert) = (None, None);
         self.nothing_started();

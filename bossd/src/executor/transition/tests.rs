@@ -253,6 +253,20 @@ fn of_several_follows_the_newest_runs_and_none_outlives_a_promote() {
     });
 }
 
+/// The order to promote has waited for its record while the lease ended.
+#[test]
+fn a_promote_does_not_drop_the_follow_of_a_later_boss() {
+    run(async {
+        let mut queue = Queue::new(Bench::new());
+        let permit = Permit { epoch: Epoch(3), until: clock::now().plus(LONG), fence: LONG };
+        queue.machine.borrow_mut().handle_permit(clock::now(), permit);
+        queue.transitions.facts.epoch = Some(4);
+        queue.follow("gamma");
+        queue.transitions.promote(Epoch(3));
+        assert!(queue.transitions.follow.is_some());
+    });
+}
+
 #[test]
 fn a_stop_ends_a_running_follow() {
     run(async {

@@ -312,3 +312,56 @@ fn a_pipe_and_a_script_that_a_reload_has_added_under_the_boss_hear_of_its_end_on
         assert_eq!(reader.lines(2).await[1..], ["INSTANCE \"VI_1\" STOP 100"]);
     });
 }
+
+#[test]
+fn the_demote_of_a_promote_that_has_not_begun_needs_no_script() {
+    run(async {
+        let bench = keepalived();
+        let script = bench.path("hooks.d/.notify.sh");
+        let mut queue = Queue::new(bench);
+        set_permissions(script, Permissions::from_mode(0o777)).expect("ours");
+        queue.permit(3);
+        assert!(matches!(queue.next().await, Some(Outcome::Promoted { success: false, .. })));
+        queue.demote(3, LONG, true);
+        assert!(matches!(queue.next().await, Some(Outcome::Demoted { success: true })));
+    });
+}
+
+#[test]
+fn a_pipe_whose_turn_came_too_late_gets_its_line_from_the_next_attempt() {
+    run(async {
+        let mut bench = keepalived();
+        bench.configure("notify-fifo = \"@/notify\"\n");
+        let reader = Reader::new(&bench.path("notify"));
+        let mut queue = Queue::new(bench);
+        queue.permit(3);
+        assert!(matches!(queue.next().await, Some(Outcome::Promoted { success: true, .. })));
+        queue.demote(3, Span::ZERO, true);
+        assert!(matches!(queue.next().await, Some(Outcome::Demoted { success: false })));
+        queue.demote(3, LONG, true);
+        assert!(matches!(queue.next().await, Some(Outcome::Demoted { success: true })));
+        queue.transitions.stop();
+        assert!(matches!(queue.next().await, Some(Outcome::Stopped)));
+        let wanted = ["MASTER", "BACKUP"].map(|state| format!("INSTANCE \"VI_1\" {state} 100"));
+        assert_eq!(reader.lines(2).await[..2], wanted);
+    });
+}
+
+#[test]
+fn scripts_whose_call_was_cancelled_hear_the_state_with_the_next_event() {
+    run(async {
+        let bench = keepalived();
+        bench.hook(".notify.sh", "echo $3 >>@/told");
+        bench.hook("10-a", &format!("{NOTE}; [ $BOSS_CURRENT != beta ] || exec sleep 60"));
+        let mut queue = Queue::new(bench);
+        queue.follow("beta");
+        queue.logged("follow 10-a").await;
+        // The promote ends the hook, and is overtaken.
+        queue.transitions.promote(Epoch(3));
+        queue.demote(3, LONG, true);
+        assert!(matches!(queue.next().await, Some(Outcome::Demoted { success: true })));
+        queue.follow("gamma");
+        assert!(matches!(queue.next().await, Some(Outcome::Notified)));
+        assert_eq!(queue.bench.lines("told"), ["BACKUP"]);
+    });
+}
