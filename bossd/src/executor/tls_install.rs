@@ -83,7 +83,9 @@ impl Installed {
         self.files.iter().rev().try_for_each(|file| {
             remove(&beside(file, NEW))?;
             remove(&beside(file, OLD))
-        })
+        })?;
+        // Otherwise a start with a wrong clock could put the old files back after a loss of power.
+        self.sync()
     }
 
     /// Puts the old files back.

@@ -259,7 +259,8 @@ impl Driver {
     /// Updates whether the certificate renews itself, for status and for the other members.
     pub(crate) fn report_renewal(&mut self) {
         let me = self.background.me().as_str();
-        let has_signer = self.authorities.signer(me, 0).is_some();
+        let has_signer =
+            self.authorities.signer(me, 0).is_some() && !self.background.config().node.shadow;
         let has_failed = self.renewal.failures >= FAILURES_TOLD;
         // Before that, there is time for further attempts.
         let matters = self.background.certificate().is_some_and(|facts| {
