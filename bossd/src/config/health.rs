@@ -287,6 +287,11 @@ const LONGEST_PROCESS: usize = 255;
 const LONGEST_UNIT: usize = 255;
 
 impl CheckConfig {
+    /// Returns whether the two differ at most in their weight, which has no effect on their tests.
+    pub fn tests_like(&self, other: &Self) -> bool {
+        Self { weight: other.weight, ..self.clone() } == *other
+    }
+
     /// Returns the checks for these interfaces of `[[address]]`, except those that are in `given` without
     /// a weight.
     pub fn of_interfaces<'i>(

@@ -102,7 +102,7 @@ async fn carry_out(
     // Without this, the code that reaps orphans of hooks would take its exit status.
     let (mut child, _spared) = tokio::select! {
         started = spared.start(command) => started.map_err(|error| format!("{program}: {error}"))?,
-        _ = clock::pause(limit.left_until_either(clock::now())) => {
+        _ = clock::pause(limit.earliest(latest_start(order)).left_until_either(clock::now())) => {
             return Err(format!("{program} could not be started: its disk does not answer"));
         }
     };
@@ -148,8 +148,12 @@ async fn carry_out(
 
 /// Fails if the peer may be back since the order, and even be the boss. The elector judges the loss anew.
 fn check_age(order: &FenceOrder) -> Result<(), String> {
-    let is_old = Moment::from(order.given).plus(START_WITHIN).over_when_either(clock::now());
+    let is_old = latest_start(order).over_when_either(clock::now());
     if is_old { Err(format!("it could not be started within {START_WITHIN}")) } else { Ok(()) }
+}
+
+fn latest_start(order: &FenceOrder) -> Moment {
+    Moment::from(order.given).plus(START_WITHIN)
 }
 
 const START_WITHIN: Span = Span::from_secs(5);

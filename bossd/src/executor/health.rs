@@ -369,6 +369,7 @@ mod tests {
         health.set_interface(clock::now(), "eth1", Ok(()));
         health.set_interface(clock::now(), "eth1", Err("it is down".to_owned()));
         reload(&mut health, OF_ETH1);
+        reload(&mut health, &format!("{OF_ETH1}weight = -50\n"));
         assert_eq!(health.illness(), Illness::None);
     }
 

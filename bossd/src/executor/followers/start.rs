@@ -2,14 +2,14 @@
 //! succeeds only if each unit that the target starts runs. Each unit that does not is reported with
 //! its own reason.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use nix::time::{ClockId, clock_gettime};
 
 use super::follow::{MOST_TO_TELL, to_tell};
 use super::systemctl::{Properties, Systemctl};
-use super::units::{Followers, UnitProperties, names};
+use super::units::{Followers, UnitProperties, job_of, names};
 use super::verdict::{self, Verdict};
 use crate::clock;
 use crate::executor::record::Record;
@@ -47,14 +47,14 @@ fn start_all(
     let end = begun + limit.saturating_sub(to_tell(limit, MOST_TO_TELL));
     let ordered = systemd.until(end).order(&["start", target]);
     let mut patience = end.min(Instant::now() + PATIENCE);
-    let mut tries = Tries::new();
+    let mut earlier = Earlier::default();
     loop {
         let now = asks.ask(&mut followers, &verdict::ASKED)?;
         if let Err(why) = keep(&followers) {
             eprintln!("{why}");
         }
         let is_over = Instant::now() >= patience;
-        match judge(&followers, &before, &now, &mut tries, is_over) {
+        match judge(&followers, &before, &now, &mut earlier, is_over) {
             StartResult::All => return ordered.map_err(|why| why + &not_ready(&followers, &now)),
             StartResult::NotYet => std::thread::sleep(BETWEEN_LOOKS),
             StartResult::Queued(_) if Instant::now() < end => {
@@ -63,8 +63,9 @@ fn start_all(
                 std::thread::sleep(BETWEEN_LOOKS);
             }
             StartResult::Queued(unit) => {
+                let needs = missing(&asks, &unit, 0).map_or_default(|why| format!(": {why}"));
                 return Err(format!(
-                    "{unit} still waits for other units{}: see `systemctl list-jobs`",
+                    "{unit} still waits for its start{needs}{}: see `systemctl list-jobs`",
                     not_ready(&followers, &now)
                 ));
             }
@@ -115,7 +116,7 @@ enum StartResult {
     All,
     /// The result is not known yet.
     NotYet,
-    /// The start of this unit waits for others.
+    /// The start of this unit has waited for others, and is not complete.
     Queued(String),
     /// These units do not run.
     Not(Vec<Failure>),
@@ -129,15 +130,21 @@ struct Failure {
     why: Option<String>,
 }
 
-/// The first failure of each unit that systemd restarts. Its state may already belong to the next
-/// try.
-type Tries = BTreeMap<String, Failure>;
+/// What earlier looks have seen.
+#[derive(Default)]
+struct Earlier {
+    /// The first failure of each unit that systemd restarts. Its state may already belong to the next
+    /// try.
+    tries: BTreeMap<String, Failure>,
+    /// The units whose start was queued. The promote waits until they are ready.
+    queued: BTreeSet<String>,
+}
 
 fn judge(
     followers: &Followers,
     before: &UnitProperties,
     now: &UnitProperties,
-    tries: &mut Tries,
+    Earlier { tries, queued: were_queued }: &mut Earlier,
     is_over: bool,
 ) -> StartResult {
     let now_us = now_us();
@@ -148,9 +155,17 @@ fn judge(
             [before, now].map(|properties| properties.get(unit).unwrap_or(&nothing));
         let failure = |why| Failure { unit: unit.clone(), why };
         match verdict::of_start(unit, before, now, now_us) {
+            Verdict::Queued => {
+                were_queued.insert(unit.clone());
+                queued = Some(unit.clone());
+            }
+            Verdict::Runs | Verdict::Young
+                if were_queued.contains(unit) && job_of(now).is_some() =>
+            {
+                queued = Some(unit.clone());
+            }
             Verdict::Runs => {}
             Verdict::Young => waits = true,
-            Verdict::Queued => queued = Some(unit.clone()),
             Verdict::Restarted => {
                 if is_over {
                     // Its reason was seen only if a look came between its end and its next start.
@@ -199,7 +214,7 @@ fn describe(systemd: &Systemctl, failures: &[Failure], since_s: u64) -> String {
     let one = |Failure { unit, why }: &Failure| {
         let (why, line) = match why {
             Some(why) => (why.clone(), last_line(systemd, unit, since_s)),
-            None => (missing(systemd, unit, 0), String::new()),
+            None => (missing(systemd, unit, 0).unwrap_or_else(unknown), String::new()),
         };
         format!("{unit} could not be started: {why}{line}")
     };
@@ -217,14 +232,13 @@ fn last_line(systemd: &Systemctl, unit: &str, since_s: u64) -> String {
 
 /// Finds out why a unit was not started: returns the first of its dependencies that does not run,
 /// or what prevents that one.
-fn missing(systemd: &Systemctl, unit: &str, depth: u32) -> String {
-    let unknown = || "one of its dependencies is missing".to_owned();
+fn missing(systemd: &Systemctl, unit: &str, depth: u32) -> Option<String> {
     let name = unit.to_owned();
     let properties = systemd.show(std::slice::from_ref(&name), &NEEDS).unwrap_or_default();
     let needed = properties.get(&name).into_iter().flat_map(|properties| names(properties, &NEEDS));
     let needed: Vec<_> = needed.collect();
     if needed.is_empty() {
-        return unknown();
+        return None;
     }
     let wanted = [&["ActiveState"], &verdict::ASKED[..]].concat();
     let properties = systemd.show(&needed, &wanted).unwrap_or_default();
@@ -235,17 +249,21 @@ fn missing(systemd: &Systemctl, unit: &str, depth: u32) -> String {
             Verdict::Fails(why) => {
                 // Whenever it was written.
                 let line = last_line(systemd, unit, 0);
-                return format!("it needs {unit}, which does not run: {why}{line}");
+                return Some(format!("it needs {unit}, which does not run: {why}{line}"));
             }
             Verdict::NotBegun if depth < MOST_NEEDED && !unit.ends_with(".device") => {
-                let why = missing(systemd, unit, depth + 1);
-                return format!("it needs {unit}, which is not active: {why}");
+                let why = missing(systemd, unit, depth + 1).unwrap_or_else(unknown);
+                return Some(format!("it needs {unit}, which is not active: {why}"));
             }
-            Verdict::NotBegun => return format!("it needs {unit}, which does not exist"),
+            Verdict::NotBegun => return Some(format!("it needs {unit}, which does not exist")),
             _ => {}
         }
     }
-    unknown()
+    None
+}
+
+fn unknown() -> String {
+    "one of its dependencies is missing".to_owned()
 }
 
 /// The properties with the dependencies that a unit requires.

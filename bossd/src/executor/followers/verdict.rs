@@ -56,8 +56,10 @@ pub(super) fn of_start(unit: &str, before: &Properties, now: &Properties, now_us
         "failed" => Verdict::Fails(reason(unit, now)),
         "activating" if is_restarted(now) => Verdict::Tries(reason(unit, now)),
         "deactivating" => Verdict::Tries("it stops again".to_owned()),
+        "inactive" | "" if job_of(now).is_some() => Verdict::Queued,
         "inactive" | "" => {
-            let changed = |property| number(now, property) != number(before, property);
+            // The times are 0 again if systemd has unloaded the unit meanwhile.
+            let changed = |property| number(now, property) > number(before, property);
             if changed("InactiveExitTimestampMonotonic") {
                 // The unit was a job, and it is done.
                 Verdict::Runs
@@ -67,8 +69,6 @@ pub(super) fn of_start(unit: &str, before: &Properties, now: &Properties, now_us
             {
                 // Its configuration says to run only if the condition is met.
                 Verdict::Runs
-            } else if job_of(now).is_some() {
-                Verdict::Queued
             } else {
                 Verdict::NotBegun
             }
@@ -251,6 +251,9 @@ mod tests {
         assert_eq!(start(same, same), Verdict::NotBegun);
         assert_eq!(start("", "ActiveState=inactive"), Verdict::NotBegun);
         assert_eq!(start("", "ActiveState=inactive Job=7"), Verdict::Queued);
+        // systemd has forgotten its earlier run meanwhile.
+        assert_eq!(start(same, "ActiveState=inactive Job=7"), Verdict::Queued);
+        assert_eq!(start(same, "ActiveState=inactive"), Verdict::NotBegun);
         let needed = |now: &str| of_needed("srv.mount", &properties(now));
         assert_eq!(needed(same), Verdict::NotBegun, "it is needed all the time");
         assert_eq!(needed("ActiveState=active"), Verdict::Runs);

@@ -62,14 +62,16 @@ impl Interfaces {
         let mut before = std::mem::take(&mut self.checks);
         for config in checks {
             let CheckKind::Interface(interface) = &config.kind else { continue };
-            self.checks.push(match before.iter().position(|check| check.config == *config) {
-                Some(at) => before.swap_remove(at),
-                None => InterfaceCheck {
-                    config: config.clone(),
-                    interface: interface.clone(),
-                    verdict: CheckVerdict::new(config, clock::wall_s()),
+            self.checks.push(
+                match before.iter().position(|check| check.config.tests_like(config)) {
+                    Some(at) => before.swap_remove(at),
+                    None => InterfaceCheck {
+                        config: config.clone(),
+                        interface: interface.clone(),
+                        verdict: CheckVerdict::new(config, clock::wall_s()),
+                    },
                 },
-            });
+            );
         }
         // The thread tells nothing more about the others.
         self.seen.retain(|name, _| self.checks.iter().any(|check| check.interface == *name));

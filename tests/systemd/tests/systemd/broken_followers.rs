@@ -209,7 +209,7 @@ fn ends_and_comes_back(machine: &Machine) {
 const IN_TURN: &str = "printf '[Unit]\\nAfter=boss.target\\n[Service]\\nType=oneshot\\n\
     ExecStart=sh -c \"until [ -e /run/ready ]; do sleep 0.01; done\"\\n' >base.service
     printf '[Unit]\\nWants=base.service\\nAfter=boss.target base.service\\n\
-    [Service]\\nExecStart=sleep 86420\\n' >app.service";
+    [Service]\\nExecStartPre=sleep 0.5\\nExecStart=sleep 86420\\n' >app.service";
 
 #[test]
 fn a_promote_waits_for_a_follower_whose_start_is_queued() {

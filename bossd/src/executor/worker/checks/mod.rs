@@ -75,7 +75,7 @@ impl Work for Checks {
             }
             let at = before.iter().position(|running| running.config.name == check.name);
             let running = match at.map(|at| before.swap_remove(at)) {
-                Some(running) if is_same(&running.config, check) => running,
+                Some(running) if running.config.tests_like(check) => running,
                 other => self.start(check, config, other.map(|other| other.task)),
             };
             self.running.push(running);
@@ -171,9 +171,4 @@ impl CheckReporter {
             let _ = self.news.send(FromWorker::Check(check));
         }
     }
-}
-
-/// Returns whether two checks differ at most in their weight, which has no effect here.
-fn is_same(one: &CheckConfig, other: &CheckConfig) -> bool {
-    CheckConfig { weight: other.weight, ..one.clone() } == *other
 }
