@@ -182,7 +182,7 @@ async fn open_gate(
     let (mut stdin, mut stdout) = pipes.ok_or(io::ErrorKind::BrokenPipe)?;
     *process = Watched::find(gate::greeting(&mut stdout).await?).await;
     check_age(order)
-        .inspect_err(|why| warn!("the fence command: {why}"))
+        .inspect_err(|why| info!("the fence command: {why}"))
         .map_err(io::Error::other)?;
     stdin.write_all(gate::GO).await?;
     Ok(stdout)
