@@ -269,7 +269,7 @@ impl Daemon {
             self.start_elector_if_due();
             self.go_on_with_renewal(clock::now());
             self.go_on_with_reload(clock::now());
-            let is_idle = self.is_at_rest() && !self.transitions.has_role();
+            let is_idle = !self.has_something_to_give_up();
             self.sleep.go_on_if_due(is_idle, self.elector.is_some());
             if let Stopping::Done { status } = self.stopping {
                 self.write_last_records().await;

@@ -108,9 +108,14 @@ impl Daemon {
         matches!(self.recording, Some(Recording::Acting { .. })) || self.transitions.promote_waits()
     }
 
+    /// Returns whether this node has effects of the boss or a role.
+    pub(super) fn has_something_to_give_up(&self) -> bool {
+        !self.is_at_rest() || self.transitions.has_role()
+    }
+
     /// Keeps all code in memory while this node has something to give up. Tells the stand-in if it has not.
     pub(super) fn prepare_to_give_up(&mut self) {
-        let is_active = !self.is_at_rest() || self.transitions.has_role();
+        let is_active = self.has_something_to_give_up();
         self.whole_program.set_needed(clock::now(), is_active);
         if let Some(stand_in) = self.environment.stand_in.as_ref().filter(|_| !is_active) {
             stand_in.tell_rest();
