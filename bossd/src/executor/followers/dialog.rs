@@ -64,6 +64,8 @@ pub(super) struct Answer {
     pub(super) properties: UnitProperties,
     /// [`Dialog::stopped`] before the question.
     stopped: BTreeSet<String>,
+    /// The numbers of the jobs that stop a unit, if a chained unit has a job.
+    stop_jobs: Vec<String>,
 }
 
 impl Dialog {
@@ -139,7 +141,11 @@ impl Dialog {
             } else {
                 systemd.ask(&mut followers, &[])
             };
-            properties.map(|properties| Answer { followers, properties, stopped })
+            let properties = properties?;
+            let has_job = |unit: &String| properties.get(unit).and_then(job_of).is_some();
+            let stop_jobs =
+                if followers.chained().any(has_job) { systemd.stop_jobs() } else { Vec::new() };
+            Ok(Answer { followers, properties, stopped, stop_jobs })
         });
         self.question = Some((Instant::now(), answer));
     }
@@ -195,13 +201,17 @@ impl Dialog {
 
     /// Returns whether the job that this answer shows for a unit may be a start.
     pub(super) fn may_start(&self, answer: &Answer, unit: &str) -> bool {
-        let is_stopped = answer.stopped.contains(unit) && self.stopped.contains(unit);
-        !is_stopped && answer.properties.get(unit).and_then(job_of).is_some()
+        let is_stopped = answer.stopped.contains(unit)
+            && self.stopped.contains(unit)
+            && !answer.followers.is_chained(unit);
+        let job = answer.properties.get(unit).and_then(job_of);
+        !is_stopped && job.is_some_and(|job| !answer.stop_jobs.contains(job))
     }
 
     /// Returns whether only another order can cancel a start of this unit.
-    pub(super) fn needs_order(&self, unit: &str) -> bool {
-        self.orders.is_empty() && !self.stopped.contains(unit)
+    pub(super) fn needs_order(&self, answer: &Answer, unit: &str) -> bool {
+        self.orders.is_empty()
+            && (!self.stopped.contains(unit) || answer.followers.is_chained(unit))
     }
 
     /// Returns whether systemd is busy: it has not answered the open question in time.

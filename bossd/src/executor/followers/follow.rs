@@ -124,7 +124,7 @@ impl<'s> Stop<'s> {
     fn stop_in_order(mut self, end: Instant) -> Result<(), String> {
         let mut left = self.followers.units();
         let mut ordered: Vec<String> = Vec::new();
-        let (mut refused, mut looked) = (None, false);
+        let (mut refused, mut looked, mut clean_answers) = (None, false, 0);
         for round in 0.. {
             // The first round stops all units. Later rounds stop new ones, and every few rounds all
             // that are left, in case something has started them again.
@@ -140,7 +140,9 @@ impl<'s> Stop<'s> {
                 Err(why) => unanswered = Some(why),
             }
             let running = self.processes.of_with_retry(&self.followers);
-            let is_over = unanswered.is_none() && left.is_empty();
+            clean_answers =
+                if unanswered.is_none() && left.is_empty() { clean_answers + 1 } else { 0 };
+            let is_over = clean_answers >= self.followers.answers_needed();
             if is_over && running.is_empty() {
                 return Ok(());
             }

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 use super::processes::Processes;
 use super::systemctl::Systemctl;
-use super::units::{Followers, LASTING_SERVICE, has_ended, job_of};
+use super::units::{CHAINED, Followers, LASTING_SERVICE, has_ended, job_of};
 
 /// A few units stay in the record, so a demote also stops one that was started again.
 const MOST_KEPT: usize = 100;
@@ -36,7 +36,9 @@ pub(super) fn among(
         });
         has_stopped && running.iter().all(|process| process.unit != *unit)
     });
-    former.into_iter().flat_map(|unit| [format!("{unit}{LASTING_SERVICE}"), unit]).collect()
+    let entries =
+        |unit: &String| [LASTING_SERVICE, CHAINED, ""].map(|mark| format!("{unit}{mark}"));
+    former.iter().flat_map(entries).collect()
 }
 
 #[cfg(test)]

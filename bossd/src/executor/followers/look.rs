@@ -280,23 +280,8 @@ fn judge(
     let is_left = |process: &&UnitProcess| !active.contains(&process.unit);
     let left: Vec<_> = running.iter().filter(is_left).cloned().collect();
     let elsewhere = (!problems.is_empty()).then(|| problems.join("; "));
-    let chained = units.iter().filter_map(|unit| started_by_an_end(unit, about(unit), &units));
-    let outlived: Vec<_> = followers.outlived().into_iter().chain(chained).collect();
-    let outlived = (!outlived.is_empty()).then(|| outlived.join("; "));
+    let outlived = followers.outlived();
     Look { members: units, elsewhere, active, left, outlived, ..Look::default() }
-}
-
-/// Returns a warning if the end of another follower starts this unit. An urgent demote ends that one, and
-/// does not wait for what systemd does then.
-fn started_by_an_end(unit: &str, about: &Properties, followers: &[String]) -> Option<String> {
-    let keys = [("OnSuccessOf", "OnSuccess="), ("OnFailureOf", "OnFailure=")];
-    keys.into_iter().find_map(|(property, key)| {
-        let other = names(about, &[property]).find(|name| followers.contains(name))?;
-        Some(format!(
-            "{unit} follows the boss, but {key} of {other} can start it after an urgent demote: run \
-             both commands in one service (boss-hooks(7))"
-        ))
-    })
 }
 
 fn started_by() -> Vec<&'static str> {

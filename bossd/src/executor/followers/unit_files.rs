@@ -91,6 +91,8 @@ impl UnitFiles {
             ("PropagatesStopTo", self.words(unit, "PropagatesStopTo").join(" ")),
             ("Wants", needed.concat().join(" ")),
             ("Triggers", self.triggered(unit).unwrap_or_default()),
+            ("OnSuccess", self.words(unit, "OnSuccess").join(" ")),
+            ("OnFailure", self.words(unit, "OnFailure").join(" ")),
             ("Accept", is_on("Accept")),
             ("Delegate", is_on("Delegate")),
             ("KillMode", self.words(unit, "KillMode").pop().unwrap_or_default()),
@@ -258,12 +260,14 @@ fn settings(text: &str) -> Vec<Setting> {
 }
 
 /// The keys that matter here, each with its section.
-const KEYS: [(&str, &str); 14] = [
+const KEYS: [(&str, &str); 16] = [
     ("[Unit]", "PartOf"),
     ("[Unit]", "StopPropagatedFrom"),
     ("[Unit]", "PropagatesStopTo"),
     ("[Unit]", "Wants"),
     ("[Unit]", "Requires"),
+    ("[Unit]", "OnSuccess"),
+    ("[Unit]", "OnFailure"),
     ("[Timer]", "Unit"),
     ("[Path]", "Unit"),
     ("[Socket]", "Service"),

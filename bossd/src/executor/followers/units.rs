@@ -8,7 +8,7 @@ use super::mounts::MountPoint;
 use super::systemctl::Properties;
 
 /// The properties to query for the target and for each unit.
-pub(super) const ASKED: [&str; 11] = [
+pub(super) const ASKED: [&str; 13] = [
     "Id",
     "ActiveState",
     "Job",
@@ -17,6 +17,8 @@ pub(super) const ASKED: [&str; 11] = [
     "Wants",
     "Requires",
     "Triggers",
+    "OnSuccess",
+    "OnFailure",
     "Accept",
     "Delegate",
     "KillMode",
@@ -40,6 +42,9 @@ pub(crate) struct Followers {
     /// Services that are active without a process and that only their `ExecStop=` ends, as
     /// nfs-server.service does with the server in the kernel.
     lasting: BTreeSet<String>,
+    /// Units that the end of a follower starts, and so the demote itself. Only systemd knows whether
+    /// that start is still to come. They need not follow.
+    chained: BTreeSet<String>,
     asked: BTreeSet<String>,
 }
 
@@ -48,6 +53,8 @@ impl Followers {
     pub(crate) fn of(target: &str, remembered: &[String]) -> Self {
         let (lasting, rest): (Vec<_>, Vec<_>) =
             remembered.iter().cloned().partition(|unit| unit.ends_with(LASTING_SERVICE));
+        let (chained, rest): (Vec<_>, Vec<_>) =
+            rest.into_iter().partition(|unit| unit.ends_with(CHAINED));
         let (managed, rest): (Vec<_>, Vec<_>) =
             rest.into_iter().partition(|unit| unit.ends_with(MANAGED));
         let (templates, units): (Vec<_>, Vec<_>) =
@@ -58,6 +65,7 @@ impl Followers {
             templates: templates.into_iter().collect(),
             managers: managed.iter().map(|unit| unit.replace(MANAGED, "")).collect(),
             lasting: lasting.iter().map(|unit| unit.replace(LASTING_SERVICE, "")).collect(),
+            chained: chained.iter().map(|unit| unit.replace(CHAINED, "")).collect(),
             asked: BTreeSet::new(),
         }
     }
@@ -66,7 +74,9 @@ impl Followers {
     pub(crate) fn to_remember(&self) -> Vec<String> {
         let managed = self.managers.iter().map(|name| format!("{name}{MANAGED}"));
         let lasting = self.lasting.iter().map(|unit| format!("{unit}{LASTING_SERVICE}"));
-        self.units.keys().chain(&self.templates).cloned().chain(managed).chain(lasting).collect()
+        let chained = self.chained().map(|unit| format!("{unit}{CHAINED}"));
+        let marked = managed.chain(lasting).chain(chained);
+        self.units.keys().chain(&self.templates).cloned().chain(marked).collect()
     }
 
     /// Returns whether this unit follows the target, or this group belongs to a service that does.
@@ -95,14 +105,33 @@ impl Followers {
     }
 
     /// Returns whether all units can be ended without systemd: processes by a kill, and mounts by an
-    /// unmount. Only systemd knows the device of a swap unit and runs the `ExecStop=` of a service.
+    /// unmount. Only systemd knows the device of a swap unit, runs the `ExecStop=` of a service, and
+    /// cancels the start of a chained unit.
     pub(crate) fn can_end_without_systemd(&self) -> bool {
         !self.units.keys().any(|unit| self.needs_systemd(unit))
     }
 
     fn needs_systemd(&self, unit: &str) -> bool {
         let is_in_kernel = LASTING.iter().any(|kind| unit.ends_with(kind));
-        self.lasting.contains(unit) || is_in_kernel && MountPoint::of(unit).is_none()
+        self.lasting.contains(unit)
+            || self.is_chained(unit)
+            || is_in_kernel && MountPoint::of(unit).is_none()
+    }
+
+    /// Returns the followers that the end of another one starts.
+    pub(super) fn chained(&self) -> impl Iterator<Item = &String> {
+        self.units.keys().filter(|unit| self.is_chained(unit))
+    }
+
+    /// Returns how many answers in a row must report all units ended. systemctl asks about one unit after
+    /// the other, so one may end, and start a unit that was just reported.
+    pub(super) fn answers_needed(&self) -> u32 {
+        if self.chained().next().is_some() { 2 } else { 1 }
+    }
+
+    /// Returns whether the end of a follower starts this unit.
+    pub(super) fn is_chained(&self, unit: &str) -> bool {
+        self.chained.contains(unit)
     }
 
     /// Adds services that only their `ExecStop=` ends.
@@ -134,6 +163,7 @@ impl Followers {
         self.templates.extend(other.templates);
         self.managers.extend(other.managers);
         self.lasting.extend(other.lasting);
+        self.chained.extend(other.chained);
     }
 
     /// Returns the units that have to be queried next. Units that start others come first: if one
@@ -155,6 +185,7 @@ impl Followers {
         for name in names(properties, &["ConsistsOf", "PropagatesStopTo", "Triggers"]) {
             self.units.entry(name).or_insert(false);
         }
+        self.chained.extend(names(properties, &["OnSuccess", "OnFailure"]));
         let has = |name: &str, values: &[&str]| {
             properties.get(name).is_some_and(|value| values.contains(&value.as_str()))
         };
@@ -211,8 +242,13 @@ impl Followers {
             ))
         });
         let need_systemd = self.units.keys().filter(|unit| self.needs_systemd(unit)).map(|unit| {
+            let why = if self.is_chained(unit) {
+                "OnSuccess= or OnFailure= of another follower starts it"
+            } else {
+                "only systemd can end it"
+            };
             format!(
-                "{unit} follows the boss by {}, but only systemd can end it, so an urgent demote \
+                "{unit} follows the boss by {}, but {why}, so an urgent demote \
                  fails while systemd is busy: see on-fence-failure in cluster.toml(5)",
                 self.target
             )
@@ -272,6 +308,8 @@ fn is_target(unit: &str) -> bool {
 const MANAGED: &str = "-*.scope";
 /// The suffix that marks a service that only its `ExecStop=` ends. No unit has such a name.
 pub(super) const LASTING_SERVICE: &str = ".lasts";
+/// The suffix that marks a unit that the end of a follower starts. No unit has such a name.
+pub(super) const CHAINED: &str = ".chained";
 /// Services that leave processes running in groups that are not named after them.
 const OUTLIVED: [(&str, &str); 8] = [
     ("containerd.service", "cri-containerd-*.scope"),

@@ -90,6 +90,43 @@ fn a_planned_demote_does_not_take_a_queued_stop_for_a_start() {
     machine.done("systemctl kill --signal=KILL slow.service");
 }
 
+/// The end of one follower starts another one, which first waits for a service that does not follow.
+const CHAIN: &str = "cd /etc/systemd/system
+printf '[Unit]\\nOnSuccess=late.service\\nOnFailure=late.service\\n' >work.service
+printf '[Service]\\nExecStart=sleep 86421\\nExecStopPost=sleep 1\\n[Install]\\nWantedBy=boss.target\\n' >>work.service
+printf '[Service]\\nType=oneshot\\nExecStart=sleep 86417\\n' >slow.service
+printf '[Unit]\\nPartOf=boss.target\\nWants=slow.service\\nAfter=slow.service\\n' >late.service
+printf '[Service]\\nExecStart=sleep 86418\\n' >>late.service
+systemctl disable --quiet web.service srv-share.mount
+systemctl enable --quiet work.service";
+
+#[test]
+fn a_follower_that_the_end_of_another_one_starts_does_not_start_after_an_urgent_demote() {
+    let Some((tree, packages)) = possible() else { return };
+    let mut site = Site::configured_some(&tree, &packages, 1);
+    site.alone();
+    let machine = site.machine(0);
+    machine.done(HOST);
+    machine.done(CHAIN);
+    let mut jobs = Vec::new();
+    for is_busy in [false, true] {
+        let promoted = call(machine, "promote", "BOSS_DEADLINE_MS=10000");
+        assert!(promoted.success, "{}", promoted.text);
+        if is_busy {
+            keep_busy(machine, "2.5");
+        }
+        let demoted = call(machine, "demote", "BOSS_URGENT=1 BOSS_DEADLINE_MS=20000");
+        assert!(demoted.success, "{}", demoted.text);
+        until("the end of the first one", || {
+            let state = machine.property("work.service", "ActiveState");
+            ["inactive", "failed"].contains(&state.as_str()).then_some(())
+        });
+        jobs.push(machine.property("late.service", "Job"));
+        machine.done("systemctl stop late.service slow.service");
+    }
+    assert_eq!(jobs, ["", ""], "it would start after the demote");
+}
+
 fn starts_nothing(tree: &Tree) {
     let Some((_, packages)) = possible() else { return };
     let mut site = Site::configured_some(tree, &packages, 1);

@@ -51,6 +51,8 @@ pub(super) struct UrgentStop<'s> {
     active: Vec<String>,
     /// systemd has reported all units inactive, and no process was found since.
     is_proven: bool,
+    /// How many answers in a row have reported that.
+    clean_answers: u32,
     /// Units that systemd was told to stop, including the target.
     ordered: BTreeSet<String>,
     /// When systemd is told once more to end what is active.
@@ -90,6 +92,7 @@ impl<'s> UrgentStop<'s> {
             end: end.max(Instant::now() + KILLING),
             active: stop.followers.units(),
             is_proven: false,
+            clean_answers: 0,
             ordered: BTreeSet::new(),
             again_at: kill_at,
             asked: BTreeSet::new(),
@@ -155,9 +158,11 @@ impl<'s> UrgentStop<'s> {
         let active = self.stop.followers.still_active(&answer.properties);
         self.active = self.stop.followers.units();
         self.active.retain(|unit| active.contains(unit) || self.systemd.may_start(answer, unit));
-        self.is_proven = self.active.is_empty();
+        self.clean_answers = if self.active.is_empty() { self.clean_answers + 1 } else { 0 };
+        self.is_proven = self.clean_answers >= self.stop.followers.answers_needed();
         let is_again = Instant::now() >= self.again_at && self.systemd.is_settled();
-        let is_queued = |unit: &String| !active.contains(unit) && self.systemd.needs_order(unit);
+        let is_queued =
+            |unit: &String| !active.contains(unit) && self.systemd.needs_order(answer, unit);
         let is_due = |unit: &&String| is_again || !self.ordered.contains(*unit) || is_queued(unit);
         let due: Vec<_> = self.active.iter().filter(is_due).cloned().collect();
         if due.is_empty() {

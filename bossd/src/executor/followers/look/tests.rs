@@ -69,11 +69,13 @@ fn a_service_that_leaves_virtual_machines_running_is_named_with_what_to_do() {
 
 #[test]
 fn a_follower_that_the_end_of_another_one_starts_is_named() {
-    for (by, key) in [("OnSuccessOf", "OnSuccess="), ("OnFailureOf", "OnFailure=")] {
-        let look =
-            judged(&[unit("dump.service", &[]), unit("up.service", &[(by, "dump.service")])]);
+    for (by, key) in [("OnSuccess", "OnSuccess="), ("OnFailure", "OnFailure=")] {
+        let look = judged(&[
+            unit("dump.service", &[(by, "up.service mail.service")]),
+            unit("up.service", &[]),
+        ]);
         let what = look.outlived.expect("a demote ends the first one");
-        assert!(what.starts_with("up.service") && what.contains("dump.service"), "{what}");
+        assert!(what.starts_with("up.service") && !what.contains("mail.service"), "{what}");
         assert!(what.contains(key), "{what}");
     }
 }

@@ -27,6 +27,15 @@ fn found(root: &TempDir, target: &str) -> Vec<String> {
 }
 
 #[test]
+fn a_follower_that_the_end_of_another_one_starts_is_marked() {
+    let first = format!("{PART}OnFailure=b.service mail.service\n");
+    let root = host(&[("a.service", &first), ("b.service", PART), ("mail.service", "")]);
+    let found = found(&root, "boss.target");
+    assert_eq!(found, ["a.service", "b.service", "b.service.chained"]);
+    assert!(!Followers::of("boss.target", &found).can_end_without_systemd());
+}
+
+#[test]
 fn only_units_whose_valid_files_say_so_are_part_of_a_target() {
     let root = host(&[
         ("/usr/lib/systemd/system/a.service", PART),
