@@ -11,7 +11,7 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use bossd::config;
-use bossd::executor::worker::messages::{FromWorker, ToWorker};
+use bossd::executor::worker::messages::{FromWorker, InUse, ToWorker};
 use bossd::ipc;
 use control::model::{Check, CheckState};
 use nix::unistd::{Uid, User};
@@ -57,8 +57,7 @@ impl Worker {
         let sources = Box::new(config::read(&file).expect("read"));
         let host_name = "alpha".to_owned();
         let parsed = config::parse(&sources, &host_name).unwrap_or_else(|error| panic!("{error}"));
-        let run_directory = parsed.node.run_directory;
-        let message = ToWorker::Configuration { sources, host_name, run_directory, shadow: false };
+        let message = ToWorker::Configuration { sources, host_name, in_use: InUse::of(&parsed) };
         assert!(self.to.send(message));
     }
 

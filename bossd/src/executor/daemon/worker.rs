@@ -11,7 +11,7 @@ use super::stop::Stopping;
 use crate::config::no_such_task;
 use crate::executor::runner::tree::orphans::TasksOf;
 use crate::executor::worker::keeper::{WorkerJob, WorkerNews};
-use crate::executor::worker::messages::{FromWorker, ToWorker};
+use crate::executor::worker::messages::{FromWorker, InUse, TaskChanges, ToWorker};
 use crate::ipc::ToElector;
 use crate::ipc::store::ProgramCall;
 
@@ -24,12 +24,12 @@ impl Daemon {
         let job = WorkerJob::is_in(&environment.config).then(|| WorkerJob {
             sources: environment.reloaded.as_ref().unwrap_or(&environment.sources).clone(),
             host_name: environment.host_name.clone(),
-            run_directory: environment.config.node.run_directory.clone(),
-            shadow: environment.config.node.shadow,
+            in_use: InUse::of(&environment.config),
             is_exclusive,
         });
         if job.is_none() {
             self.set_tasks(Vec::new());
+            self.worker.orders().keep_changes(TaskChanges::new());
         }
         self.worker.set_job(job);
     }
@@ -48,6 +48,7 @@ impl Daemon {
                 self.health.set_score(score.ok());
             }
             FromWorker::Tasks(tasks) => self.set_tasks(tasks),
+            FromWorker::TaskChanges(changes) => self.worker.orders().keep_changes(changes),
             FromWorker::TaskAnswered { ask, answer } => {
                 self.tell(ToElector::TaskAnswered { ask, answer });
             }

@@ -12,7 +12,7 @@ use nix::unistd::Pid;
 use tokio::process::{Child, Command};
 use tokio::sync::mpsc;
 
-use super::messages::{FromWorker, OwnRole, Role, ToWorker};
+use super::messages::{FromWorker, OwnRole, Role, TaskChanges, ToWorker};
 use super::{OPTION, pause};
 use crate::executor::runner::survivors::Survivors;
 use crate::executor::runner::tree::{Spared, SparedGuard};
@@ -36,6 +36,7 @@ struct RunningWorker {
     /// What this node is. The next worker must know it too.
     role: Option<(Role, Box<HookFacts>)>,
     shared_role: Option<OwnRole>,
+    task_changes: TaskChanges,
 }
 
 impl WorkerOrders {
@@ -50,10 +51,18 @@ impl WorkerOrders {
     pub(super) fn set(&self, worker: &WorkerProcess) {
         let mut present = self.present.borrow_mut();
         (present.to, present.pid) = (Some(worker.to.clone()), Some(worker.pid));
+        if !present.task_changes.is_empty() {
+            worker.to.send(ToWorker::TaskChanges(present.task_changes.clone()));
+        }
         if let Some((role, facts)) = &present.role {
             worker.to.send(ToWorker::Role { role: *role, facts: facts.clone() });
         }
         worker.to.send(ToWorker::SharedRole(present.shared_role.clone()));
+    }
+
+    /// Keeps what operators have changed about the tasks, for the next worker.
+    pub(in crate::executor) fn keep_changes(&self, changes: TaskChanges) {
+        self.present.borrow_mut().task_changes = changes;
     }
 
     /// The present worker ends. While the kernel holds one of its threads, its tasks still run.

@@ -3,7 +3,6 @@
 //! and the permit's loop only gets its news. Nothing runs until a worker is needed.
 
 use std::io;
-use std::path::PathBuf;
 use std::pin::pin;
 use std::process::ExitStatus;
 
@@ -13,7 +12,7 @@ use tokio::sync::{mpsc, oneshot, watch};
 use tracing::{info, warn};
 
 use super::handle::{WorkerOrders, WorkerProcess};
-use super::messages::{FromWorker, ToWorker};
+use super::messages::{FromWorker, InUse, ToWorker};
 use super::orphans::{await_unread, end_orphans, end_programs_below, end_trees};
 use super::store_program::PROGRAM;
 use super::{MARK, Rest, pause};
@@ -56,8 +55,7 @@ pub(in crate::executor) struct WorkerJob {
     pub(in crate::executor) sources: Sources,
     /// The default name of this member.
     pub(in crate::executor) host_name: String,
-    pub(in crate::executor) run_directory: PathBuf,
-    pub(in crate::executor) shadow: bool,
+    pub(in crate::executor) in_use: InUse,
     /// Some of its tasks must not run on two servers.
     pub(in crate::executor) is_exclusive: bool,
 }
@@ -74,8 +72,8 @@ impl WorkerJob {
     }
 
     fn message(self) -> ToWorker {
-        let Self { sources, host_name, run_directory, shadow, is_exclusive: _ } = self;
-        ToWorker::Configuration { sources: Box::new(sources), host_name, run_directory, shadow }
+        let Self { sources, host_name, in_use, is_exclusive: _ } = self;
+        ToWorker::Configuration { sources: Box::new(sources), host_name, in_use }
     }
 }
 

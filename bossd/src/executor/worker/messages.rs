@@ -1,14 +1,17 @@
 //! The messages between the executor and its worker. Both are the same program, so they need no
 //! versions.
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use control::interface::Done;
 use control::model::Check;
 use control::task::{ChangeTask, Task};
+use election::NodeId;
 use serde::{Deserialize, Serialize};
 
-use crate::config::Sources;
+use super::tasks::SavedTask;
+use crate::config::{Config, Sources};
 use crate::ipc::HookFacts;
 use crate::ipc::store::{ProgramCall, ProgramOutput};
 
@@ -20,11 +23,10 @@ pub enum ToWorker {
         sources: Box<Sources>,
         /// The default name of this member.
         host_name: String,
-        /// The one in use, by which a clean-up finds the tasks. The files may name another one.
-        run_directory: PathBuf,
-        /// `bossd --shadow`: only the checks run.
-        shadow: bool,
+        in_use: InUse,
     },
+    /// What operators have changed about the tasks of the last worker. It comes before the first `Role`.
+    TaskChanges(TaskChanges),
     /// What this node is now. Tasks start and end with it.
     Role {
         role: Role,
@@ -67,6 +69,40 @@ pub enum ToWorker {
     },
 }
 
+/// The values that only a restart changes. After a reload, the files may have others.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct InUse {
+    name: String,
+    /// A clean-up finds the tasks by it.
+    pub run_directory: PathBuf,
+    state_directory: PathBuf,
+    /// `bossd --shadow`: only the checks run.
+    shadow: bool,
+}
+
+impl InUse {
+    pub fn of(config: &Config) -> Self {
+        let node = &config.node;
+        Self {
+            name: node.name.to_string(),
+            run_directory: node.run_directory.clone(),
+            state_directory: node.state_directory.clone(),
+            shadow: node.shadow,
+        }
+    }
+
+    /// Returns the configuration of the files with these values.
+    pub fn apply(&self, mut config: Config) -> Config {
+        config.node.name = NodeId::new(&self.name);
+        config.node.run_directory.clone_from(&self.run_directory);
+        config.node.state_directory.clone_from(&self.state_directory);
+        if self.shadow { config.in_shadow() } else { config }
+    }
+}
+
+/// All that operators have changed about each task that has an unsaved change.
+pub type TaskChanges = BTreeMap<String, SavedTask>;
+
 /// What this node is, for its tasks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Role {
@@ -94,6 +130,8 @@ pub enum FromWorker {
     Score(Result<i64, String>),
     /// All tasks, after the start and after each change.
     Tasks(Vec<Task>),
+    /// For the next worker, if this one ends.
+    TaskChanges(TaskChanges),
     /// The answer to [`ToWorker::ChangeTask`]. The error contains the remedy.
     TaskAnswered { ask: u64, answer: Result<Done, String> },
     /// The answer to [`ToWorker::Store`].

@@ -131,14 +131,13 @@ async fn serve() -> io::Result<()> {
 }
 
 fn handle(works: &mut [Box<dyn Work>], message: &ToWorker) {
-    if let ToWorker::Configuration { sources, host_name, run_directory, shadow } = message {
-        stamp::put(Origin::Worker, run_directory);
+    if let ToWorker::Configuration { sources, host_name, in_use } = message {
+        stamp::put(Origin::Worker, &in_use.run_directory);
         // The executor has checked it.
         match config::parse_kept(sources, host_name) {
-            Ok(mut config) => {
-                config.node.run_directory.clone_from(run_directory);
+            Ok(config) => {
                 logging::set_level(config.log.level);
-                let config = Rc::new(if *shadow { config.in_shadow() } else { config });
+                let config = Rc::new(in_use.apply(config));
                 for work in works.iter_mut() {
                     work.set_config(&config);
                 }

@@ -5,10 +5,13 @@ use std::fs;
 
 use control::task::{Task, TaskState};
 use harness::{Bed, until};
+use nix::sys::signal::{Signal, kill};
 
 use crate::hooks_under_fire::ctl;
 use crate::keepalived::write_script;
+use crate::reloading::{edit, node_toml, reload};
 use crate::steps::restart;
+use crate::tasks::worker;
 
 /// Counts its runs, and fails while the file `full` is there.
 const SYNC: &str = "#!/bin/sh\nd=${0%/*}\necho run >>\"$d/runs\"\n\
@@ -35,8 +38,7 @@ fn done(bed: &Bed, arguments: &[&str]) -> String {
     said
 }
 
-#[test]
-fn a_task_is_changed_while_it_runs_and_only_a_saved_change_outlasts_a_restart() {
+fn start() -> Bed {
     let mut plan = harness::plan(&["alpha"]);
     plan.election = "[[task]]\nname = \"sync\"\nrun = [\"./sync\"]\nevery = \"1h\"\n".to_owned();
     let mut bed = Bed::prepare(&plan);
@@ -44,6 +46,50 @@ fn a_task_is_changed_while_it_runs_and_only_a_saved_change_outlasts_a_restart() 
     bed.start_all().expect("started");
     bed.boss();
     task(&bed, "has run once", |task| task.state == TaskState::Waiting && task.took_ms.is_some());
+    bed
+}
+
+/// Returns the task as the next worker has it, once that may run it.
+fn after_a_new_worker(bed: &Bed) -> Task {
+    kill(worker(bed, 0), Signal::SIGKILL).expect("ours");
+    // Only the list of the first one has the earlier run.
+    let is_new = |task: &Task| task.took_ms.is_none() && task.state != TaskState::Off;
+    task(bed, "has a new worker", |task| is_new(task) || runs(bed) > 1)
+}
+
+#[test]
+fn a_pause_outlasts_the_worker() {
+    let bed = start();
+    done(&bed, &["pause", "sync"]);
+    let paused = after_a_new_worker(&bed);
+    assert_eq!((paused.state, paused.saved, runs(&bed)), (TaskState::Paused, false, 1));
+}
+
+#[test]
+fn a_new_worker_finds_the_saved_changes_although_the_file_names_another_state_directory() {
+    let bed = start();
+    done(&bed, &["pause", "sync", "--save"]);
+    edit(&node_toml(&bed, 0), "/state\"", "/other\"");
+    assert!(reload(&bed, 0).taken);
+    let paused = after_a_new_worker(&bed);
+    assert_eq!((paused.state, paused.saved), (TaskState::Paused, true));
+}
+
+#[test]
+fn a_saved_change_does_not_save_an_earlier_one() {
+    let mut bed = start();
+    done(&bed, &["pause", "sync"]);
+    done(&bed, &["set", "sync", "--every", "2h", "--save"]);
+    restart(&mut bed, 0);
+    bed.boss();
+    let saved = task(&bed, "is restored", |task| task.saved);
+    assert_eq!(saved.every_ms, Some(7_200_000));
+    assert_ne!(saved.state, TaskState::Paused);
+}
+
+#[test]
+fn a_task_is_changed_while_it_runs_and_only_a_saved_change_outlasts_a_restart() {
+    let mut bed = start();
     assert_eq!(runs(&bed), 1);
     assert!(done(&bed, &["list"]).contains("sync"));
 

@@ -36,11 +36,11 @@ pub(crate) fn effects(reload: &ReloadOutcome) -> Vec<(&str, Effect)> {
     reload.changes.iter().map(|change| (change.key.as_str(), change.effect)).collect()
 }
 
-fn node_toml(bed: &Bed, index: usize) -> PathBuf {
+pub(crate) fn node_toml(bed: &Bed, index: usize) -> PathBuf {
     bed.node(index).dir.join("node.toml")
 }
 
-fn edit(path: &Path, from: &str, to: &str) {
+pub(crate) fn edit(path: &Path, from: &str, to: &str) {
     let text = fs::read_to_string(path).expect("read");
     assert!(text.contains(from), "{from} is not in {text}");
     fs::write(path, text.replace(from, to)).expect("written");

@@ -18,8 +18,7 @@ fn keep(bench: &Bench, script: &str) -> WorkerKeeper {
         is_exclusive: false,
         sources: environment.sources.clone(),
         host_name: environment.host_name.clone(),
-        run_directory: environment.config.node.run_directory.clone(),
-        shadow: false,
+        in_use: InUse::of(&environment.config),
     };
     let mut keeper = WorkerKeeper::new(None, Spared::default(), Survivors::default());
     let script = format!("echo $$ >>{}; {script}", bench.path("workers").display());

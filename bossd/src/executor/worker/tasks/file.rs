@@ -42,10 +42,18 @@ impl SavedFile {
         self.content.lock().await.clone()
     }
 
-    /// Saves the change of one task.
-    pub(super) async fn save(&self, task: &str, change: SavedTask) -> Result<(), String> {
-        let saved = self.replace(|all| all.set(task, change)).await;
-        saved.map_err(|error| format!("{}: {error}", self.path.display()))
+    /// Changes what is saved of one task, after earlier writes. Returns the result.
+    pub(super) async fn save(
+        &self,
+        task: &str,
+        change: impl FnOnce(SavedTask) -> SavedTask,
+    ) -> Result<SavedTask, String> {
+        let mut saved = SavedTask::default();
+        let written = self.replace(|all| {
+            saved = change(all.of(task));
+            all.set(task, saved);
+        });
+        written.await.map(|()| saved).map_err(|error| format!("{}: {error}", self.path.display()))
     }
 
     /// Forgets the changes of tasks that are not in the configuration.
@@ -120,7 +128,7 @@ mod tests {
         let file = SavedFile::read(directory.path()).await;
         assert_eq!(file.content().await, SavedTasks::default());
         fs::write(directory.path().join("tasks.new"), "half a fi").expect("of a lost write");
-        file.save("sync", PAUSED).await.expect("writable");
+        file.save("sync", |_| PAUSED).await.expect("writable");
         let again = SavedFile::read(directory.path()).await;
         assert_eq!(again.content().await.of("sync"), PAUSED);
         again.retain(&[]).await;
@@ -144,10 +152,10 @@ mod tests {
         fs::write(directory.path().join(FILE), "{").expect("ours");
         let file = SavedFile::read(directory.path()).await;
         assert_eq!(file.content().await, SavedTasks::default());
-        file.save("sync", PAUSED).await.expect("writable");
+        file.save("sync", |_| PAUSED).await.expect("writable");
         assert_eq!(SavedFile::read(directory.path()).await.content().await.of("sync"), PAUSED);
         fs::remove_dir_all(directory.path()).expect("ours");
-        assert!(file.save("sync", SavedTask::default()).await.is_err());
+        assert!(file.save("sync", |_| SavedTask::default()).await.is_err());
         assert_eq!(file.content().await.of("sync"), PAUSED, "it is not saved");
     }
 }

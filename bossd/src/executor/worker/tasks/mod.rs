@@ -24,8 +24,9 @@ use tokio::sync::{Notify, OnceCell};
 use self::change::change;
 use self::file::SavedFile;
 use self::job::Job;
+pub(super) use self::saved::SavedTask;
 use self::schedule::{Schedule, StopManner};
-use super::messages::{FromWorker, OwnRole, Role, ToWorker};
+use super::messages::{FromWorker, OwnRole, Role, TaskChanges, ToWorker};
 use super::pause;
 use super::program::WorkerProgram;
 use super::run::{News, Work};
@@ -57,6 +58,10 @@ struct TaskContext {
     file: OnceCell<SavedFile>,
     /// The saved changes are in effect. No task starts before.
     is_restored: Cell<bool>,
+    /// What operators had changed in the last worker, until it is in effect.
+    inherited: RefCell<TaskChanges>,
+    /// What the executor was told for the next worker.
+    told: RefCell<Option<TaskChanges>>,
     /// Something about the tasks has changed that the executor was not told.
     untold: Notify,
 }
@@ -72,6 +77,8 @@ impl Tasks {
             jobs: RefCell::default(),
             file: OnceCell::new(),
             is_restored: Cell::new(false),
+            inherited: RefCell::default(),
+            told: RefCell::default(),
             untold: Notify::new(),
         });
         spawn_local(tasks.clone().tell_changes());
@@ -105,6 +112,7 @@ impl Work for Tasks {
         let shared = &self.0;
         match message {
             ToWorker::Configuration { .. } | ToWorker::Store { .. } => {}
+            ToWorker::TaskChanges(changes) => drop(shared.inherited.replace(changes.clone())),
             ToWorker::Role { role, facts } => {
                 shared.role.replace(Some((*role, HookFacts::clone(facts))));
                 shared.share_role();
@@ -169,13 +177,16 @@ impl TaskContext {
         self.file.get_or_init(|| SavedFile::read(&config.node.state_directory)).await
     }
 
-    /// Tells all tasks what this node is.
+    /// Tells all tasks what this node is. Before that starts any, they get the changes of the last worker.
     fn share_role(&self) {
         let role = self.role.borrow().as_ref().map(|(role, _)| *role);
         if let Some(role) = role.filter(|_| self.is_restored.get()) {
-            let own_role = self.own_role.borrow();
-            for job in self.jobs.borrow().values() {
+            let (own_role, inherited) = (self.own_role.borrow(), self.inherited.take());
+            for (name, job) in self.jobs.borrow().iter() {
                 job.update(|schedule| {
+                    if let Some(change) = inherited.get(name) {
+                        schedule.change = *change;
+                    }
                     schedule.set_role(role);
                     schedule.set_own_role(own_role.clone());
                 });
@@ -256,13 +267,17 @@ impl TaskContext {
         let changed = job.update(|schedule| change(schedule, asked))?;
         let is_saved = asked.save == Some(true);
         if is_saved {
-            let change = job.look(|schedule| schedule.change);
-            file.save(name, change).await.map_err(|error| {
+            let present = job.look(|schedule| schedule.change);
+            let saving = file.save(name, |saved| saved.with(asked.change, present));
+            let saved = saving.await.map_err(|error| {
                 format!(
                     "{name} has changed until bossd restarts, but that cannot be saved: {error}"
                 )
             })?;
-            job.update(|schedule| schedule.saved = change);
+            job.update(|schedule| {
+                schedule.saved = saved;
+                schedule.drop_void_change();
+            });
         }
         Ok(job.look(|schedule| changed.answer(schedule, is_saved)))
     }
@@ -285,6 +300,14 @@ impl TaskContext {
         let (config, jobs) = (self.config.borrow().clone(), self.jobs.borrow());
         let Some(config) = config.filter(|_| self.role.borrow().is_some()) else { return };
         let jobs = config.tasks.iter().filter_map(|task| jobs.get(&task.name));
+        let change =
+            |it: &Schedule| (it.change != it.saved).then(|| (it.config.name.clone(), it.change));
+        let changes: TaskChanges = jobs.clone().filter_map(|job| job.look(change)).collect();
+        if self.is_restored.get()
+            && self.told.replace(Some(changes.clone())) != Some(changes.clone())
+        {
+            let _ = self.news.send(FromWorker::TaskChanges(changes));
+        }
         let tasks = jobs.map(|job| job.look(Schedule::document)).collect();
         let _ = self.news.send(FromWorker::Tasks(tasks));
     }

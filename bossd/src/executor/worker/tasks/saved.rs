@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use control::task::TaskChange;
 use serde::{Deserialize, Serialize};
 
 use crate::config::TaskConfig;
@@ -14,10 +15,21 @@ pub(super) struct SavedTasks(BTreeMap<String, SavedTask>);
 /// What differs from the configuration. The default is no difference.
 #[derive(Debug, Default, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(super) struct SavedTask {
+pub struct SavedTask {
     /// The pause between two runs.
     pub(super) every_ms: Option<u64>,
     pub(super) paused: bool,
+}
+
+impl SavedTask {
+    /// Returns this with the part of the `present` changes that a command has set.
+    pub(super) fn with(self, command: TaskChange, present: Self) -> Self {
+        match command {
+            TaskChange::Set => Self { every_ms: present.every_ms, ..self },
+            TaskChange::Pause | TaskChange::Resume => Self { paused: present.paused, ..self },
+            TaskChange::Run => self,
+        }
+    }
 }
 
 impl SavedTasks {

@@ -147,6 +147,7 @@ impl Schedule {
         };
         let differs = |changed: &u64| configured.is_some_and(|configured| configured != *changed);
         self.change.every_ms = self.change.every_ms.filter(differs);
+        self.saved.every_ms = self.saved.every_ms.filter(differs);
     }
 
     /// Makes a change after which this may or may not be the time of the task.
