@@ -167,6 +167,12 @@ impl Node {
         self.check_invariants(now);
     }
 
+    /// Handles a start at which the disk has refused to write the stored state again. That state may exist
+    /// only in memory, so the node must not repeat its vote before a write has succeeded.
+    pub fn handle_unconfirmed_state(&mut self, now: Moment) {
+        self.retry_write(now);
+    }
+
     /// Plans the next attempt after a write that the disk has refused.
     fn retry_write(&mut self, now: Moment) {
         self.retry_write_at = Some(now.plus(WRITE_RETRY));

@@ -155,8 +155,6 @@ pub struct Driver {
     tls: watch::Sender<TlsMaterial>,
     /// The end of the permit that the executor was given last.
     permitted: Moment,
-    /// The last epoch that the executor has begun to demote.
-    demoted: Epoch,
     pub(super) end: Option<u8>,
 }
 
@@ -235,7 +233,6 @@ impl Driver {
             acting,
             tls,
             permitted: Moment::default(),
-            demoted: Epoch::default(),
             end: None,
         })
     }

@@ -265,7 +265,9 @@ fn assemble(
     let first = lost_state.as_ref().map_or(&config.cluster, |lost| &lost.cluster);
     let dir = StateDir::open(path, &owner, &first.state, expected(start))?;
     let lost_state = lost_state.filter(|_| dir.stored().hard.state.is_unborn());
-    let stored = dir.stored().clone();
+    let (stored, is_unconfirmed) = (dir.stored().clone(), dir.is_unconfirmed());
+    prepare::check_claim(start, &dir)?;
+    to_executor.send(ToExecutor::StateOpened(dir.identity()));
     let cluster = stored.cluster;
     let known = prepare::known_ids(path, cluster, &found);
     let (peer_sender, peer_events) = mpsc::channel(PEER_EVENTS);
@@ -298,6 +300,9 @@ fn assemble(
         },
     );
     node.wait_for_others(clock::now().plus(OTHERS_CONNECT));
+    if is_unconfirmed {
+        node.handle_unconfirmed_state(clock::now());
+    }
     node.set_founds(lost_state.is_none());
     if config.node.attach == Attach::Follows {
         node.follow_only();

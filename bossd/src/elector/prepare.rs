@@ -12,9 +12,11 @@ use tracing::warn;
 use super::control::Access;
 use super::look_ups::LookUps;
 use super::peers;
+use super::start_error::ElectorStartError;
 use crate::config::{self, Config, ConfigError, Sources};
 use crate::ipc::store::StoreFiles;
 use crate::ipc::{Anew, StartUp};
+use crate::state::directory::StateDir;
 use crate::state::directory::{StatePlace, authorities};
 use crate::state::own_address::with_own_address;
 use crate::tls::{CertFacts, ClusterKind, TlsError, TlsMaterial};
@@ -134,4 +136,17 @@ pub(super) fn kind(config: &Config) -> ClusterKind {
 fn parse(sources: &Sources, host_name: &str, shadow: bool) -> Result<Config, ConfigError> {
     let config = config::parse(sources, host_name)?;
     Ok(if shadow { config.in_shadow() } else { config })
+}
+
+/// X5: refuses a state with a claim that the executor has not seen, because its disk was mounted later. The
+/// core would release that claim. The next start of bossd demotes first. A claim in the last elector's
+/// directory is different: the executor knows that it has promoted nothing for it.
+pub(super) fn check_claim(start: &StartUp, dir: &StateDir) -> Result<(), ElectorStartError> {
+    let (stored, is_known) = (dir.stored(), start.last_directory == Some(dir.identity()));
+    match stored.hard.state.claim.held_by(&stored.node, stored.incarnation) {
+        Some(held) if held.epoch.0 > start.last_epoch && !is_known => {
+            Err(ElectorStartError::UnseenClaim(held.epoch))
+        }
+        _ => Ok(()),
+    }
 }

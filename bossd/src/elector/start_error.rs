@@ -2,6 +2,8 @@
 
 use std::io;
 
+use election::Epoch;
+
 use super::peers::PeerError;
 use crate::config::ConfigError;
 use crate::state::directory::StateDirError;
@@ -13,6 +15,11 @@ pub(super) enum ElectorStartError {
     Config(#[from] ConfigError),
     #[error("{0}")]
     StateDir(#[from] StateDirError),
+    #[error(
+        "the state directory now has a claim of epoch {0}, which this bossd has not demoted: its disk \
+         was mounted late. bossd ends, and demotes at its next start"
+    )]
+    UnseenClaim(Epoch),
     #[error("{0}")]
     Peers(#[from] PeerError),
     #[error("{0}")]
@@ -40,7 +47,7 @@ impl ElectorStartError {
             Self::Config(_) | Self::Identity(_) => sysexits::CONFIG,
             Self::Listen { .. } => sysexits::UNAVAILABLE,
             Self::StateDir(StateDirError::InUse { .. }) => sysexits::BUSY,
-            Self::StateDir(StateDirError::Io { .. }) => sysexits::IO,
+            Self::StateDir(StateDirError::Io { .. }) | Self::UnseenClaim(_) => sysexits::IO,
             Self::StateDir(_) => sysexits::DATA,
             // Another program has the port.
             Self::Peers(PeerError::Listen { source, .. })

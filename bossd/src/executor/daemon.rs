@@ -55,8 +55,8 @@ use super::tokens::TokenKeeper;
 use super::transition::{Outcome, Transitions};
 use super::worker::keeper::WorkerKeeper;
 use crate::clock::{self, AlarmTimer};
-use crate::ipc::ToElector;
 use crate::ipc::marker::MarkerFile;
+use crate::ipc::{DirectoryId, ToElector};
 use crate::memory::WholeProgram;
 use crate::systemd::{Extension, watchdog::Watchdog};
 use crate::{journal, sysexits};
@@ -89,6 +89,8 @@ pub struct Daemon {
     told_to_stop: u8,
     /// An elector of this daemon has served.
     serving: bool,
+    /// The state directory of the last elector.
+    last_directory: Option<DirectoryId>,
     reloads: Reloads,
     tls_watch: TlsWatch,
     renewal: Renewal,
@@ -210,6 +212,7 @@ impl Daemon {
             after_failure: AfterFailure::End,
             told_to_stop: 0,
             serving: false,
+            last_directory: None,
             reloads: Reloads::default(),
             tls_watch: TlsWatch::default(),
             renewal: Renewal::default(),

@@ -207,10 +207,12 @@ fn on_boot_clock(now: Moment, until: Moment) -> f64 {
 }
 
 fn uptime_is_boot_clock() -> bool {
+    let boot = || clock::now().boot / 1_000_000_000;
+    let before = boot();
     let told = fs::read_to_string("/proc/uptime").unwrap_or_default();
     let seconds = told.split('.').next().and_then(|seconds| seconds.parse::<u64>().ok());
-    let boot = clock::now().boot / 1_000_000_000;
-    seconds.is_some_and(|seconds| seconds.abs_diff(boot) <= 1)
+    // This process may have stood still in between.
+    seconds.is_some_and(|seconds| (before.saturating_sub(1)..=boot() + 1).contains(&seconds))
 }
 
 /// Removes a file that may not exist. On a read-only disk the removal fails even then.

@@ -200,6 +200,8 @@ pub struct StartUp {
     /// Whether an elector of this daemon has served before. If so, an empty state directory is not
     /// a new beginning.
     pub served: bool,
+    /// The state directory of the last elector. The executor knows of each promote for a claim there.
+    pub last_directory: Option<DirectoryId>,
     /// How long the demote hooks took.
     pub demotes: Vec<DemoteTime>,
     /// How the executor starts hooks.
@@ -328,7 +330,12 @@ pub enum ToExecutor {
         ask: u64,
         call: ProgramCall,
     },
+    /// The elector uses this state directory. Sent before it can write a claim there.
+    StateOpened(DirectoryId),
 }
+
+/// The device and the inode number of a directory.
+pub type DirectoryId = (u64, u64);
 
 /// The target of a fence command.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -26,6 +26,7 @@ pub use self::shortage::HAS_TO_WRITE;
 use super::state_file::{self, MAX_FILE, StateFileError, Stored};
 use crate::clock;
 use crate::journal;
+use crate::sys::is_of_the_disk;
 pub use error::StateDirError;
 use error::io_error;
 pub use history_file::HistoryFile;
@@ -61,6 +62,8 @@ pub struct StateDir {
     /// The settings for operators, if they are written.
     settings: Option<SettingsFile>,
     history: HistoryFile,
+    /// The disk has refused to write the state again when it was opened.
+    is_unconfirmed: bool,
     // Held as long as the directory is in use.
     lock: Flock<File>,
 }
@@ -78,7 +81,12 @@ pub enum Expect {
 /// this process loses access to everything outside of the directory, also because an error about
 /// the owner contains names of users.
 pub fn make(path: &Path, expect: Expect) -> Result<(), StateDirError> {
-    if path.join(STATE).exists() || holds_previous(path) {
+    // A disk that reports errors has not lost the state.
+    let has_state = match path.join(STATE).try_exists() {
+        Err(error) if is_of_the_disk(&error) => return Err(io_error(path, "reading")(error)),
+        found => found.unwrap_or(false),
+    };
+    if has_state || holds_previous(path) {
         return check_permissions(path);
     }
     if expect == Expect::TheSameLife {
@@ -128,8 +136,16 @@ impl StateDir {
         };
         let reset_secret = reset_secret(path)?;
         let (settings, history) = (None, HistoryFile::default());
-        let mut dir =
-            Self { path: path.to_owned(), place, stored, reset_secret, settings, history, lock };
+        let mut dir = Self {
+            path: path.to_owned(),
+            place,
+            stored,
+            reset_secret,
+            settings,
+            history,
+            is_unconfirmed: false,
+            lock,
+        };
         if is_new {
             // The incarnation of a new life must be durable before any peer learns it.
             let written = dir.write(dir.stored.hard.clone());
@@ -147,6 +163,16 @@ impl StateDir {
 
     pub fn stored(&self) -> &Stored {
         &self.stored
+    }
+
+    /// Returns the device and the inode number of the directory.
+    pub fn identity(&self) -> (u64, u64) {
+        self.place.directory
+    }
+
+    /// Returns whether the stored state may exist only in memory.
+    pub fn is_unconfirmed(&self) -> bool {
+        self.is_unconfirmed
     }
 
     /// The secret that lets peers recognise this node's QUIC resets.
@@ -171,6 +197,7 @@ impl StateDir {
             // The disk is full or read-only. Nothing can be written, but the existing state can be
             // synced.
             Err((true, refused)) => {
+                self.is_unconfirmed = true;
                 tracing::warn!(
                     message_id = journal::DISK_REFUSED,
                     "{}: {refused}: this node does not vote until it can write its state",
@@ -325,6 +352,16 @@ fn parse(file: File) -> io::Result<Result<Stored, StateFileError>> {
     file.take(MAX_FILE + 1).read_to_end(&mut bytes)?;
     // Text that is not UTF-8 fails the checksum, which reports it.
     Ok(state_file::parse(&String::from_utf8_lossy(&bytes)))
+}
+
+/// Replaces a file that is only for display, without fsync, because a vote may be waiting for this thread.
+/// After an error it leaves no temporary file, which would take the space that a vote needs.
+fn replace_unsynced(temporary: &Path, file: &Path, mode: u32, text: &str) -> io::Result<()> {
+    let mut options = OpenOptions::new();
+    options.create(true).truncate(true).write(true).mode(mode);
+    let written = options.open(temporary).and_then(|mut new| new.write_all(text.as_bytes()));
+    let replaced = written.and_then(|()| fs::rename(temporary, file));
+    replaced.inspect_err(|_| drop(fs::remove_file(temporary)))
 }
 
 fn holds_previous(directory: &Path) -> bool {

@@ -47,6 +47,7 @@ fn obey(mut rest: &[u8]) {
             ToExecutor::Demote { epoch, .. } => machine.handle_demote(now, Epoch(epoch)),
             ToExecutor::Revoke { epoch, .. } => machine.handle_revoke(now, Epoch(epoch)),
             ToExecutor::Serving
+            | ToExecutor::StateOpened(_)
             | ToExecutor::Follow { .. }
             | ToExecutor::Reassert { .. }
             | ToExecutor::Status(_)

@@ -51,7 +51,9 @@ impl Driver {
             ToElector::RoleEnded { epoch } => {
                 self.node.handle_role_ended(clock::now(), Epoch(epoch));
             }
-            ToElector::Demoting { epoch } => self.demoted = self.demoted.max(Epoch(epoch)),
+            ToElector::Demoting { epoch } => {
+                self.background.demoted = self.background.demoted.max(Epoch(epoch));
+            }
             // Handled before this loop ([`crate::elector::look_ups`], [`crate::elector::joining`]).
             ToElector::LookedUp { .. }
             | ToElector::Tokens(_)
@@ -140,7 +142,7 @@ impl Driver {
     pub(super) fn show_acting(&self) {
         let permit = (self.node.last_permit(), self.permitted);
         let is_boss = self.node.phase() == Phase::Boss
-            && self.demoted < permit.0
+            && self.background.demoted < permit.0
             && !self.background.executor_gone
             && !self.background.config().node.shadow;
         self.acting.boss.set(is_boss.then_some(permit));

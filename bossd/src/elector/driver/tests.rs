@@ -194,6 +194,10 @@ async fn a_node_whose_executor_demotes_by_itself_is_not_boss_for_others() {
     // It has noticed the end of its permit before it read the next extension.
     let demoting = ToElector::Demoting { epoch: epoch.0 };
     assert_eq!(shown_after(demoting), (None, Phase::Boss));
+    // `bossctl assert` reads this.
+    let now = clock::now();
+    let picture = driver.background.paint(now, driver.node.snapshot(now), Vec::new());
+    assert_eq!(picture.status().this.phase, control::model::Phase::Fencing);
 }
 
 #[tokio::test]

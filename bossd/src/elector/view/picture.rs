@@ -20,7 +20,7 @@ use control::history::History;
 use control::hooks::{HookFile, RunnerInUse};
 use control::message::Message;
 use control::model::{self, Status};
-use election::{ClusterId, Members, Moment, Node, NodeId, Snapshot, Span, Timing};
+use election::{ClusterId, Epoch, Members, Moment, Node, NodeId, Snapshot, Span, Timing};
 use rustls_pki_types::UnixTime;
 use tracing::warn;
 
@@ -157,6 +157,8 @@ pub struct Background {
     timing: Timing,
     /// The executor has ended.
     pub(in crate::elector) executor_gone: bool,
+    /// The last epoch that the executor has begun to demote.
+    pub(in crate::elector) demoted: Epoch,
     executor_life: ExecutorLife,
     /// The members that have founded another cluster since they were connected.
     second_clusters: BTreeSet<String>,
@@ -222,6 +224,7 @@ impl Background {
             hooks: HookList { ready: start.ready.clone(), files: Vec::new(), followers: None }
                 .into(),
             executor_gone: false,
+            demoted: Epoch::default(),
             alarm: None,
             fence_trouble: None,
             not_renewed: None,

@@ -96,6 +96,7 @@ impl Daemon {
             stuck,
             ready,
             served: self.serving,
+            last_directory: self.last_directory,
             demotes: self.transitions.demote_times().borrow().all(),
             runner: environment.runner_in_use.clone(),
             executor_pid: std::process::id(),

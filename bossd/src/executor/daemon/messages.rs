@@ -44,6 +44,7 @@ impl Daemon {
                 self.transitions.set_members(facts, members);
             }
             ToExecutor::Message(message) => self.transitions.hear(message),
+            ToExecutor::StateOpened(directory) => self.last_directory = Some(directory),
             ToExecutor::Serving => {
                 self.serving = true;
                 self.reloads.elector_serves();

@@ -1,14 +1,13 @@
 //! The file `history.json` in the state directory: what this node has seen of bosses and members,
 //! for the time after a restart. It is only for display, so an error affects nothing else.
 
-use std::fs::{self, File, OpenOptions};
-use std::io::{self, Read as _, Write as _};
-use std::os::unix::fs::OpenOptionsExt;
+use std::fs::File;
+use std::io::{self, Read as _};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tracing::debug;
 
-use super::StateDir;
+use super::{StateDir, replace_unsynced};
 
 const FILE: &str = "history.json";
 const TEMPORARY: &str = "history.json.new";
@@ -56,11 +55,7 @@ impl StateDir {
 
     fn replace_history(&self, text: &str) -> io::Result<()> {
         self.place.check()?;
-        let temporary = self.path.join(TEMPORARY);
-        let mut options = OpenOptions::new();
-        options.create(true).truncate(true).write(true).mode(0o600);
-        options.open(&temporary)?.write_all(text.as_bytes())?;
-        // No fsync, because a vote may be waiting for this thread. A damaged file is ignored.
-        fs::rename(&temporary, self.path.join(FILE))
+        // A damaged file is ignored.
+        replace_unsynced(&self.path.join(TEMPORARY), &self.path.join(FILE), 0o600, text)
     }
 }

@@ -13,7 +13,7 @@ use super::LOCK;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct StatePlace {
     path: PathBuf,
-    directory: (u64, u64),
+    pub(super) directory: (u64, u64),
 }
 
 impl StatePlace {
@@ -32,7 +32,7 @@ impl StatePlace {
     }
 
     /// Returns why the path leads to another directory than the one in use. Returns `None` if it is
-    /// the same or if the path leads nowhere, which the next write reports.
+    /// the same or if the path leads nowhere, which the check for a shortage reports.
     pub(super) fn replaced(&self) -> Option<String> {
         let seen = identity(&fs::metadata(&self.path).ok()?);
         let path = self.path.display();

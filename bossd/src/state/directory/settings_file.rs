@@ -1,14 +1,12 @@
 //! The file `cluster.toml` in the state directory: the cluster's present settings, for operators.
 //! bossd writes it at each change, and never reads it.
 
-use std::fs::{self, File, OpenOptions};
-use std::io::{self, Write as _};
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::PathBuf;
+use std::{fs, io};
 
 use tracing::warn;
 
-use super::StateDir;
+use super::{StateDir, replace_unsynced};
 use crate::config::cluster_toml;
 
 const FILE: &str = "cluster.toml";
@@ -64,14 +62,8 @@ impl StateDir {
 
 impl SettingsFile {
     fn write(&self, text: &str) -> io::Result<()> {
-        let temporary = self.directory.join(TEMPORARY);
-        let mut options = OpenOptions::new();
-        let mut file: File =
-            options.create(true).truncate(true).write(true).mode(0o644).open(&temporary)?;
-        file.write_all(text.as_bytes())?;
-        // No fsync: the next start writes the file again if its text is wrong, and a vote may be
-        // waiting for this thread.
-        fs::rename(&temporary, self.directory.join(FILE))
+        // The next start writes the file again if its text is wrong.
+        replace_unsynced(&self.directory.join(TEMPORARY), &self.directory.join(FILE), 0o644, text)
     }
 }
 

@@ -21,6 +21,7 @@ const PROBE: &str = "state.probe";
 /// Why the file system of the state directory is likely to refuse a write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Shortage {
+    Removed,
     ReadOnly,
     Errors,
     Space,
@@ -48,6 +49,7 @@ impl Shortage {
         // After an error, ext4 and XFS refuse writes without being marked read-only. This writes nothing.
         let opened = OpenOptions::new().write(true).open(directory.join(LOCK));
         match opened.err().and_then(|error| error.raw_os_error()).map(Errno::from_raw) {
+            Some(Errno::ENOENT) if !directory.exists() => return Some(Self::Removed),
             Some(Errno::EROFS) => return Some(Self::ReadOnly),
             Some(Errno::EIO) => return Some(Self::Errors),
             _ => {}
@@ -69,13 +71,18 @@ impl Shortage {
 
     /// Returns the problem and its remedy.
     pub(super) fn describe(self, directory: &Path) -> String {
+        let directory = directory.display();
         let (state, remedy) = match self {
+            Self::Removed => {
+                let remedy = "put it back, or restart bossd to begin with an empty one";
+                return format!("{directory} was removed, {HAS_TO_WRITE}: {remedy}");
+            }
             Self::ReadOnly => ("is read-only", "look at `dmesg`, and mount it for writing"),
             Self::Errors => ("reports errors", "look at `dmesg`, and repair it"),
             Self::Space => ("is full", "free some space"),
             Self::Inodes => ("has no free inode", "remove some files"),
         };
-        format!("the disk of {} {state}, {HAS_TO_WRITE}: {remedy}", directory.display())
+        format!("the disk of {directory} {state}, {HAS_TO_WRITE}: {remedy}")
     }
 }
 

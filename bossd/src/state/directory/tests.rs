@@ -297,7 +297,7 @@ fn the_present_settings_are_in_a_file_that_can_be_copied() {
     symlink("/dev/full", bench.file("cluster.toml.new")).expect("a link");
     dir.write_settings();
     assert_eq!(fs::metadata(&file).expect("there").ino(), written);
-    fs::remove_file(bench.file("cluster.toml.new")).expect("there");
+    assert!(!bench.file("cluster.toml.new").exists(), "it would take the space of a vote");
     dir.write_settings();
     assert!(fs::read_to_string(&file).expect("there").contains("hold-off = \"7000ms\""));
 }

@@ -262,7 +262,7 @@ fn foreign(table: &mut Table, state: &[u8]) {
 }
 
 /// Errors that no case can provoke here, with the test that does, or the reason why no test does.
-const NOT_PROVOKED: [(&str, &str); 14] = [
+const NOT_PROVOKED: [(&str, &str); 15] = [
     ("ExecutorError::Runner", "depends on what runs the host; choice.rs has its texts"),
     ("ExecutorError::System", "the system refuses a timer or a descriptor"),
     ("ElectorStartError::Config", "the executor has checked the same files"),
@@ -270,6 +270,7 @@ const NOT_PROVOKED: [(&str, &str); 14] = [
     ("ElectorStartError::Identity", "the executor has checked the same certificate"),
     ("ElectorStartError::System", "the system refuses a timer or a descriptor"),
     ("ElectorStartError::NoStart", "the executor dies between two calls"),
+    ("ElectorStartError::UnseenClaim", "state_directory.rs, a disk that comes late"),
     ("StateDirError::Io", "disk.rs, on disks that fail"),
     ("StateDirError::Older", "state_directory.rs, an older state file"),
     ("StateDirError::Vanished", "state_directory.rs, a directory removed under a boss"),

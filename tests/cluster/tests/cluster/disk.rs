@@ -162,6 +162,8 @@ fn a_node_starts_on_a_read_only_disk_and_follows_without_a_vote() {
     bed.start_node(follower).expect("started");
     bed.agree_on(&boss);
     bed.logged(follower, "this node does not vote until it can write its state");
+    // Its last vote may not be on the disk, so it must not give that again either.
+    disk_ok(&mut bed, follower, false);
     mends(&bed, follower);
     disk_ok(&mut bed, follower, true);
     bed.judge(Some(&boss));

@@ -9,11 +9,12 @@ use std::process::Command;
 use control::history::History;
 use control::model::{Member, Status};
 use harness::{Bed, Seen, bossd, until};
+use nix::fcntl::{AT_FDCWD, RenameFlags, renameat2};
 use nix::unistd::Uid;
 
 use crate::disk::all_write;
 use crate::hooks_under_fire::ctl;
-use crate::steps::{all_say, renewals};
+use crate::steps::{all_say, renewals, whole};
 use crate::three;
 
 /// Stops a node, removes its state, and starts it again.
@@ -238,6 +239,48 @@ fn a_disk_that_is_mounted_over_the_state_directory_later_is_left_as_it_is_and_th
     assert!(bed.gone(late).expect("ended").success());
     drop(mounted);
     assert_eq!(life(&fs::read(state.join("state")).expect("left as it was")), life(&hidden));
+}
+
+/// X5: what its hooks have set up may have outlasted the reboot.
+#[test]
+fn a_claim_on_a_disk_that_comes_late_is_demoted() {
+    let mut plan = three();
+    plan.election += "\nreadmit = false";
+    let mut bed = Bed::start(&plan);
+    let before = bed.boss();
+    bed.host_dies(before.index);
+    let dir = bed.node(before.index).dir.clone();
+    let (state, disk) = (dir.join("state"), dir.join("disk"));
+    fs::remove_dir_all(dir.join("run")).expect("as by a reboot");
+    fs::rename(&state, &disk).expect("ours");
+    let after = bed.boss_after(&before);
+    bed.start_node(before.index).expect("started");
+    bed.until("its start with an empty directory", |seen| seen[before.index].status().map(drop));
+    renameat2(AT_FDCWD, &disk, AT_FDCWD, &state, RenameFlags::RENAME_EXCHANGE).expect("ours");
+    bed.logged(before.index, "which this bossd has not demoted");
+    // The service manager starts it again after this status.
+    assert_eq!(bed.gone(before.index).expect("it ended").code(), Some(70));
+    bed.start_node(before.index).expect("started");
+    bed.logged(before.index, &format!("demoted epoch {}", before.epoch));
+    bed.agree_on(&after);
+}
+
+/// Otherwise only the next failover would show it.
+#[test]
+fn the_status_warns_of_a_state_directory_that_was_removed_at_rest() {
+    let mut bed = Bed::start(&three());
+    let boss = whole(&mut bed);
+    renewals(&mut bed, &boss, 10);
+    let follower = (boss.index + 1) % 3;
+    let dir = bed.node(follower).dir.clone();
+    fs::rename(dir.join("state"), dir.join("aside")).expect("ours");
+    let is_warned = |seen: &[Seen]| {
+        let reasons = &seen[boss.index].status()?.posture.reasons;
+        Some(reasons.iter().any(|reason| reason.contains("state was removed")))
+    };
+    bed.until("a warning", |seen| is_warned(seen)?.then_some(()));
+    fs::rename(dir.join("aside"), dir.join("state")).expect("ours");
+    bed.until("its end", |seen| (!is_warned(seen)?).then_some(()));
 }
 
 #[test]

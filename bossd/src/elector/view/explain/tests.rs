@@ -67,6 +67,7 @@ pub(crate) fn background(hooks_are_ready: Result<(), String>) -> Background {
         stuck: false,
         ready: hooks_are_ready,
         served: false,
+        last_directory: None,
         demotes: Vec::new(),
         runner,
         executor_pid: 1,

@@ -50,10 +50,12 @@ impl Background {
         }
     }
 
-    /// Returns the phase of this node. After the death of the executor, the core keeps its phase and the
-    /// lease. But the job is being demoted, so no script may take this node for the boss.
+    /// Returns the phase of this node. If the executor has died, or has seen the end of its permit, the core
+    /// keeps its phase and the lease. But the job is being demoted, so no script may take this node for the boss.
     pub(super) fn own_phase(&self, snapshot: &Snapshot) -> Phase {
-        if self.executor_gone && snapshot.phase.has_permit() {
+        let is_demoted = snapshot.phase == Phase::Boss
+            && snapshot.boss.as_ref().is_some_and(|(_, epoch)| *epoch <= self.demoted);
+        if is_demoted || self.executor_gone && snapshot.phase.has_permit() {
             Phase::Fencing
         } else {
             snapshot.phase
