@@ -3,7 +3,7 @@
 
 use control::interface::{Refusal, RefusalKind};
 use control::joining::JoinRequest;
-use election::{MemberChanges, NodeId, Snapshot};
+use election::{MemberChanges, Members, NodeId, Snapshot};
 
 use crate::clock::utc;
 use crate::config::{self, Source, Sources, canonical_of};
@@ -148,11 +148,29 @@ fn check_config(picture: &Picture, node: &str, text: &str) -> Result<(), String>
         .into_iter()
         .filter(|key| !is_own(key) && !key.ends_with(".joined"))
         .collect();
-    if keys.is_empty() {
-        return Ok(());
+    if !keys.is_empty() {
+        let keys = keys.join(", ");
+        return Err(format!(
+            "the cluster.toml on {node} differs from the cluster in {keys}. {remedy}"
+        ));
     }
-    let keys = keys.join(", ");
-    Err(format!("the cluster.toml on {node} differs from the cluster in {keys}. {remedy}"))
+    if new_servers_have_quorum(&found.cluster.state.members, &picture.snapshot.state.members, node)
+    {
+        return Err(format!(
+            "in the cluster.toml on {node}, new servers have a majority of the votes, so they could \
+             start a second cluster. {remedy}"
+        ));
+    }
+    Ok(())
+}
+
+/// Returns whether `node` and the members that have never connected could found a cluster by its `file`.
+fn new_servers_have_quorum(file: &Members, cluster: &Members, node: &str) -> bool {
+    let is_new = |name: &NodeId| {
+        name.as_str() == node || cluster.find(name).is_none_or(|it| it.incarnation.is_none())
+    };
+    let votes = file.iter().filter(|(name, _)| file.has_vote(name) && is_new(name));
+    file.has_vote(&NodeId::new(node)) && votes.count() >= file.quorum()
 }
 
 /// A new certificate is valid from ten minutes ago.

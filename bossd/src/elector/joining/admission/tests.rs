@@ -154,3 +154,25 @@ fn a_configuration_that_is_to_stay_must_be_that_of_the_cluster() {
         "the cluster.toml on delta is invalid",
     );
 }
+
+/// Otherwise delta and gamma could found a second cluster while they do not reach the others.
+#[test]
+fn a_configuration_is_refused_if_new_servers_have_a_majority_in_it() {
+    let mut picture = picture();
+    let joins = |picture: &Picture, kind: &str| {
+        let file = config::cluster_toml("web", &picture.snapshot.state);
+        let own = format!(
+            "[[member]]\nname = \"delta\"\naddress = \"10.0.0.4:26770\"\nkind = \"{kind}\"\n"
+        );
+        let asked = JoinRequest { config: Some(file + &own), ..request("delta") };
+        check(picture, &token("delta"), &asked, NOW).map(drop).map_err(|refusal| refusal.text)
+    };
+    assert_eq!(joins(&picture, "voter"), Ok(()), "they would need alpha or beta");
+    let state = Arc::make_mut(&mut picture.snapshot.state);
+    let members = state.members.iter().filter(|(name, _)| name.as_str() != "alpha");
+    let members: Vec<_> = members.map(|(name, it)| (name.clone(), it.clone())).collect();
+    state.members = Members::new(members).expect("valid");
+    let why = joins(&picture, "voter").expect_err("two of three");
+    assert!(why.contains("second cluster") && why.contains("Move it away"), "{why}");
+    assert_eq!(joins(&picture, "observer"), Ok(()));
+}
