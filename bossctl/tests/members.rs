@@ -153,6 +153,14 @@ fn a_change_that_has_to_wait_is_made_later_or_was_made_meanwhile() {
     let daemon = Daemon::new(vec![vec![compared(steps)], vec![refused()]]);
     let output = bossctl(&daemon.socket(), &["apply", "--yes", "/dev/null"]);
     expect(&output, 1, "a member already");
+
+    // A leader that was cut off has the change, but the next one will not.
+    let only_here = compared(|comparison| {
+        (comparison["members"], comparison["outdated"]) = (json!([]), true.into());
+    });
+    let daemon = Daemon::new(vec![vec![compared(steps)], vec![late()], vec![only_here]]);
+    let output = bossctl(&daemon.socket(), &["apply", "--yes", "/dev/null"]);
+    expect(&output, 75, "no answer");
 }
 
 #[test]

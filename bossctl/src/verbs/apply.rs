@@ -126,9 +126,13 @@ fn change_member(
         thread::sleep(AGAIN);
         // The leader may have made the change after its answer was due. Then it refuses the same
         // change, and the node that is asked learns it from the leader.
-        let left = understand(connect(socket)?.compare(file)?)?.members;
-        if !left.contains(step) {
-            return Ok(format!("{} is changed", step.node));
+        let Comparison { members: left, outdated, .. } =
+            understand(connect(socket)?.compare(file)?)?;
+        match (left.contains(step), outdated) {
+            (false, false) => return Ok(format!("{} is changed", step.node)),
+            // A leader that is cut off has the change, but the next one may not.
+            (false, true) => return Err(error.into()),
+            (true, _) => {}
         }
     }
 }

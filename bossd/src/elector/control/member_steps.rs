@@ -46,27 +46,35 @@ pub(super) fn order(asked: ChangeMember) -> Result<MemberOrder, Fault> {
 }
 
 /// Returns the changes that give `cluster` the members of `file`. Members are added before others
-/// are removed, unless another member gets their address. A new member votes only when it has
-/// caught up, and no later step waits for that.
+/// are removed. A member whose address another one gets is removed right before that step. A new
+/// member votes only when it has caught up, and no later step waits for that.
 pub(super) fn steps(cluster: &ClusterState, file: &ClusterState) -> Vec<ChangeMember> {
     let mut listed: Vec<_> = file.members.iter().collect();
     // The order in the file becomes the order of joining.
     listed.sort_by_key(|(_, member)| member.joined);
-    let (mut removed, mut moved, mut added) = (Vec::new(), Vec::new(), Vec::new());
+    let (mut replaced, mut moved, mut added) = (Vec::new(), Vec::new(), Vec::new());
     let (mut promoted, mut demoted, mut last) = (Vec::new(), Vec::new(), Vec::new());
     let unlisted = cluster.members.iter().filter(|(name, _)| file.members.find(name).is_none());
     for (name, member) in unlisted {
         let is_replaced = file.members.iter().any(|(_, new)| new.address == member.address);
-        let into = if is_replaced { &mut removed } else { &mut last };
-        into.push(ChangeMember::remove(name.as_str()));
+        let removal = ChangeMember::remove(name.as_str());
+        if is_replaced {
+            replaced.push((&member.address, removal));
+        } else {
+            last.push(removal);
+        }
     }
     for (name, new) in listed {
         let (node, address, kind) = (name.as_str(), new.address.to_string(), model_kind(new.kind));
+        let makes_room = replaced.iter().filter(|(freed, _)| **freed == new.address);
+        let makes_room = makes_room.map(|(_, removal)| removal.clone());
         let Some(old) = cluster.members.find(name) else {
+            added.extend(makes_room);
             added.push(ChangeMember::add(node, &address, kind, Some(new.priority)));
             continue;
         };
         if old.address != new.address {
+            moved.extend(makes_room);
             moved.push(ChangeMember::set_address(node, &address));
         }
         if old.returns_as.unwrap_or(old.kind) != new.kind {
@@ -74,7 +82,7 @@ pub(super) fn steps(cluster: &ClusterState, file: &ClusterState) -> Vec<ChangeMe
             into.push(ChangeMember::set_kind(node, kind));
         }
     }
-    [removed, moved, added, promoted, demoted, last].concat()
+    [moved, added, promoted, demoted, last].concat()
 }
 
 #[cfg(test)]
@@ -129,6 +137,18 @@ mod tests {
         assert_eq!(steps(&cluster, &file), wanted);
         let wanted = [ChangeMember::remove("b"), ChangeMember::set_address("a", "host:2")];
         assert_eq!(steps(&cluster, &state(&[("a", 2, Voter)])), wanted);
+    }
+
+    /// `apply` waits for the vote of the new member before the next removal.
+    #[test]
+    fn members_whose_addresses_others_get_are_replaced_one_after_the_other() {
+        use election::Kind::Voter;
+        let cluster = state(&[("a", 1, Voter), ("b", 2, Voter), ("c", 3, Voter)]);
+        let file = state(&[("a", 1, Voter), ("d", 2, Voter), ("e", 3, Voter)]);
+        let add = |node, address| ChangeMember::add(node, address, Kind::Voter, Some(100));
+        let remove = ChangeMember::remove;
+        let wanted = [remove("b"), add("d", "host:2"), remove("c"), add("e", "host:3")];
+        assert_eq!(steps(&cluster, &file), wanted);
     }
 
     #[test]
