@@ -64,6 +64,19 @@ impl Node {
         self.advance(now);
     }
 
+    /// X5: the effects of `epoch` have ended, but the executor cannot record that, and so does not say
+    /// "idle". The claim stays, as after a lost lease. The others continue after their promises and D'.
+    pub fn handle_not_recorded(&mut self, now: Moment, epoch: Epoch) {
+        if epoch == self.executor.sent && !self.executor.is_idle() {
+            if self.phase.has_permit() {
+                // As after a lost lease, but there is nothing to revoke.
+                self.phase = Phase::Fencing;
+            }
+            self.leave_leadership(Reason::NotRecorded);
+            self.advance(now);
+        }
+    }
+
     /// X4: ignores a report about an earlier epoch. A report that counts determines the content of
     /// Released (X6).
     fn handle_idle(&mut self, epoch: Epoch) {

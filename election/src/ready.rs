@@ -90,6 +90,8 @@ pub enum Reason {
     DiskRefused,
     /// The demote hooks and the escalation have failed (X7).
     LettingGoFailed,
+    /// No effect is active, but the marker cannot say so (X5).
+    NotRecorded,
     /// L2: the lease is over.
     LeaseOver,
     /// L2: no quorum acknowledged a heartbeat within P.
@@ -266,6 +268,7 @@ impl fmt::Display for Reason {
             Self::Leaving => "leaving",
             Self::DiskRefused => "the disk refuses writes",
             Self::LettingGoFailed => "demote failed",
+            Self::NotRecorded => "the end of its job cannot be recorded",
             Self::LeaseOver => "lease over",
             Self::NoLease => "no quorum acknowledged in time",
             Self::GivesWay => {

@@ -119,6 +119,8 @@ pub enum ToElector {
     Promoting { epoch: u64 },
     /// No effect of this epoch is active any more. The report follows when that is recorded.
     EffectsEnded { epoch: u64 },
+    /// That record fails or hangs, so the report may not come for a long time.
+    NotRecorded { epoch: u64 },
     /// The number of processes on this host, sent after the start and after each larger change.
     Processes(u64),
 }
@@ -195,6 +197,8 @@ pub struct StartUp {
     pub last_epoch: u64,
     /// X7: effects of that epoch may remain.
     pub stuck: bool,
+    /// X5: they have ended, and `stuck` is set only because that is not recorded.
+    pub lacks_record: bool,
     /// Whether the hooks are valid, or why not.
     pub ready: Result<(), String>,
     /// Whether an elector of this daemon has served before. If so, an empty state directory is not

@@ -18,7 +18,12 @@ impl Driver {
             ToElector::EffectsEnded { epoch } => {
                 return self.executor_watch.has_ended(Epoch(epoch));
             }
+            ToElector::NotRecorded { epoch } => {
+                self.background.lacks_record = true;
+                self.node.handle_not_recorded(clock::now(), Epoch(epoch));
+            }
             ToElector::Report(report) => {
+                self.background.lacks_record = false;
                 self.node.handle_hook_outcome(clock::now(), report.into());
                 // The executor now waits for a sign of life.
                 self.show_life();

@@ -159,6 +159,8 @@ pub struct Background {
     pub(in crate::elector) executor_gone: bool,
     /// The last epoch that the executor has begun to demote.
     pub(in crate::elector) demoted: Epoch,
+    /// The demote has succeeded, and only its record is missing (X5).
+    pub(in crate::elector) lacks_record: bool,
     executor_life: ExecutorLife,
     /// The members that have founded another cluster since they were connected.
     second_clusters: BTreeSet<String>,
@@ -225,6 +227,7 @@ impl Background {
                 .into(),
             executor_gone: false,
             demoted: Epoch::default(),
+            lacks_record: start.lacks_record,
             alarm: None,
             fence_trouble: None,
             not_renewed: None,

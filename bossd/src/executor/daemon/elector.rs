@@ -1,10 +1,10 @@
 //! The elector's life under the executor (PROTOCOL.md 4, X2). It is started when nothing is active,
-//! or while a failed demote is retried (X7). It is killed if it hangs. After its end, its exit
-//! status decides whether another one starts.
+//! or while a failed demote (X7) or its record (X5) is retried. It is killed if it hangs. After its
+//! end, its exit status decides whether another one starts.
 
 use std::io;
 
-use election::Moment;
+use election::{Epoch, Moment};
 use tokio::sync::oneshot;
 use tracing::{error, info};
 
@@ -48,7 +48,7 @@ impl Daemon {
     /// Returns whether an elector may run: nothing is active and that is recorded, or the elector
     /// is told that effects may be active (X5, X7).
     fn may_serve(&self) -> bool {
-        self.is_at_rest() || self.machine.borrow().is_stuck()
+        self.is_at_rest() || self.machine.borrow().is_stuck() || self.lacks_record()
     }
 
     /// Handles the end of a start: the process runs, or could not be started.
@@ -75,9 +75,10 @@ impl Daemon {
     /// Sends everything that a new elector must know, in the order in which it reads it.
     fn introduce(&mut self, elector: Elector) {
         let now = clock::now();
+        let lacks_record = self.lacks_record();
         let (last_epoch, stuck) = {
             let machine = self.machine.borrow();
-            (machine.last_epoch().0, machine.is_stuck())
+            (machine.last_epoch().0, machine.is_stuck() || lacks_record)
         };
         let ready = self.readiness.ready(now).unwrap_or(Ok(()));
         let environment = &self.environment;
@@ -94,6 +95,7 @@ impl Daemon {
             tls: serving.tls.clone(),
             last_epoch,
             stuck,
+            lacks_record,
             ready,
             served: self.serving,
             last_directory: self.last_directory,
@@ -110,6 +112,10 @@ impl Daemon {
         self.machine.borrow_mut().handle_channel_opened();
         self.tokens.introduce(elector.to.clone());
         self.elector = Some(elector);
+        if lacks_record {
+            // The machine answers with "idle", which waits for the record.
+            self.machine.borrow_mut().handle_revoke(now, Epoch(last_epoch));
+        }
         let hooks = self.readiness.report();
         self.tell(hooks);
         self.tell(ToElector::TlsTrouble(self.tls_watch.known()));

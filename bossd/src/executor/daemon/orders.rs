@@ -22,15 +22,17 @@ const PATIENCE: Span = Span::from_secs(2);
 const READING: Duration = Duration::from_millis(1_500);
 /// How long to wait before a record that could not be written is tried again.
 const AGAIN: Span = Span::from_secs(1);
+/// How long the cluster waits for the record "idle". Then this node stops leading.
+const FOR_IDLE: Span = Span::from_secs(5);
 
 /// A record that is being written.
 pub(super) enum Recording {
     /// "Effects of this epoch may be active."
     Acting { epoch: Epoch, until: Moment, written: oneshot::Receiver<Recorded> },
-    /// "Nothing is active."
-    Idle { epoch: Epoch, written: oneshot::Receiver<Recorded> },
+    /// "Nothing is active." The cluster waits for it `until` then; `None` if that is over.
+    Idle { epoch: Epoch, until: Option<Moment>, written: oneshot::Receiver<Recorded> },
     /// The same after a failure. It is tried again at `at`.
-    IdleAgain { epoch: Epoch, at: Moment },
+    IdleAgain { epoch: Epoch, until: Option<Moment>, at: Moment },
 }
 
 /// The result of writing a record.
@@ -55,8 +57,8 @@ impl Recording {
     pub(super) fn wake(&self) -> Option<Moment> {
         match self {
             Self::Acting { until, .. } => Some(*until),
-            Self::Idle { .. } => None,
-            Self::IdleAgain { at, .. } => Some(*at),
+            Self::Idle { until, .. } => *until,
+            Self::IdleAgain { until, at, .. } => Some(until.map_or(*at, |it| it.earliest(*at))),
         }
     }
 }
@@ -86,8 +88,19 @@ impl Daemon {
                     self.recorded = true;
                     self.cannot_promote(epoch, "its disk does not answer");
                 }
-                Some(Recording::IdleAgain { epoch, .. }) => self.mark_idle(epoch),
-                other => self.recording = other,
+                Some(Recording::IdleAgain { epoch, until, .. }) => {
+                    let is_over = until.is_some_and(|it| it.over_when_either(clock::now()));
+                    if is_over {
+                        self.give_way(epoch);
+                    }
+                    self.mark_idle(epoch, until.filter(|_| !is_over));
+                }
+                Some(Recording::Idle { epoch, written, .. }) => {
+                    self.recording = Some(Recording::Idle { epoch, until: None, written });
+                    self.note_unrecorded_idle("its disk does not answer");
+                    self.give_way(epoch);
+                }
+                None => {}
             }
         }
         while self.recording.is_none() {
@@ -101,6 +114,13 @@ impl Daemon {
     /// Returns whether nothing is active and that is recorded.
     pub(super) fn is_at_rest(&self) -> bool {
         self.recording.is_none() && self.machine.borrow().is_idle()
+    }
+
+    /// Returns whether nothing is active, and the cluster waits no longer for the record of that. A write
+    /// that hangs does not count, because a new elector would hang on the same file.
+    pub(super) fn lacks_record(&self) -> bool {
+        matches!(self.recording, Some(Recording::IdleAgain { until: None, .. }))
+            && self.machine.borrow().is_idle()
     }
 
     /// Returns whether a promote is due that has not begun. It will use the configuration of that moment.
@@ -151,7 +171,7 @@ impl Daemon {
             Order::MarkIdle { epoch } => {
                 // From now on no timer ends this process if it freezes.
                 self.tell(ToElector::EffectsEnded { epoch: epoch.0 });
-                self.mark_idle(epoch);
+                self.mark_idle(epoch, Some(clock::now().plus(FOR_IDLE)));
             }
             Order::Say(word) => self.tell(ToElector::Report(word.into())),
             Order::Alarm(alarm) => {
@@ -168,11 +188,15 @@ impl Daemon {
                     self.elector_watch.told_idle(clock::now());
                 }
                 debug!("nothing of this node is active, last epoch {last}");
-                if self.alarm_text.take().is_some() {
-                    self.tell(ToElector::Alarm(None));
-                }
+                self.end_alarm();
                 self.transitions.start_follow();
             }
+        }
+    }
+
+    fn end_alarm(&mut self) {
+        if self.alarm_text.take().is_some() {
+            self.tell(ToElector::Alarm(None));
         }
     }
 
@@ -232,7 +256,7 @@ impl Daemon {
     }
 
     /// X5: written after the last effect is gone, and before the elector is told "idle".
-    fn mark_idle(&mut self, epoch: Epoch) {
+    fn mark_idle(&mut self, epoch: Epoch, until: Option<Moment>) {
         // A reader of state.json must not see MASTER when another node may be boss.
         let withdraw_master = self.state_json.withdraw_master(clock::now());
         let marker = self.marker.clone();
@@ -240,7 +264,7 @@ impl Daemon {
             let result = withdraw_master.write().and_then(|()| marker.write_idle(epoch));
             Recorded { says_acting: result.is_err(), result: result.map_err(NotRecorded::Disk) }
         });
-        self.recording = Some(Recording::Idle { epoch, written });
+        self.recording = Some(Recording::Idle { epoch, until, written });
     }
 
     /// Handles the end of a write.
@@ -257,7 +281,7 @@ impl Daemon {
                     Err(why) => self.lacks_means_to_demote(epoch, &why),
                 }
             }
-            Some(Recording::Idle { epoch, .. }) => match result {
+            Some(Recording::Idle { epoch, until, .. }) => match result {
                 Ok(()) => {
                     self.recorded = false;
                     self.acted_since_boot = false;
@@ -267,7 +291,7 @@ impl Daemon {
                     let forget = self.transitions.forgetting();
                     self.records.write(move || forget.carry_out());
                 }
-                Err(error) if self.recorded => self.cannot_record_idle(epoch, &error),
+                Err(error) if self.recorded => self.cannot_record_idle(epoch, until, &error),
                 // "Acting" was never recorded, so the old record is good enough: the next start
                 // demotes once more because of the claim, which does no harm.
                 Err(error) => {
@@ -307,17 +331,32 @@ impl Daemon {
 
     /// Nothing is active, but the record says otherwise. The elector is not told "idle" until it is
     /// written. If this process ends, the clean-up demotes again and writes the record.
-    fn cannot_record_idle(&mut self, epoch: Epoch, error: &NotRecorded) {
-        let path = self.marker.path().display().to_string();
-        let why = format!("{path}: {error}: cannot record that nothing is active on this node");
-        if self.run_trouble.as_ref() != Some(&why) {
-            error!(message_id = journal::NOT_RECORDED, "{why}");
-        }
+    fn cannot_record_idle(&mut self, epoch: Epoch, until: Option<Moment>, error: &NotRecorded) {
+        self.note_unrecorded_idle(&error.to_string());
         if self.stopping == Stopping::No && !self.environment.is_clean_up {
             let at = clock::now().plus(AGAIN);
-            self.recording = Some(Recording::IdleAgain { epoch, at });
+            self.recording = Some(Recording::IdleAgain { epoch, until, at });
         } else {
+            // It would keep the lease until a clean-up has written the record.
+            if let Some(elector) = &mut self.elector {
+                elector.kill();
+            }
             self.stopping = Stopping::Done { status: sysexits::IO };
+        }
+    }
+
+    /// X5: makes the elector stop leading. An alarm about the demote no longer holds.
+    fn give_way(&mut self, epoch: Epoch) {
+        self.end_alarm();
+        self.tell(ToElector::NotRecorded { epoch: epoch.0 });
+    }
+
+    /// Puts the problem into the log, once, and into the status.
+    fn note_unrecorded_idle(&mut self, problem: &str) {
+        let path = self.marker.path().display();
+        let why = format!("{path}: {problem}: cannot record that nothing is active on this node");
+        if self.run_trouble.as_ref() != Some(&why) {
+            error!(message_id = journal::NOT_RECORDED, "{why}");
         }
         self.run_trouble = Some(why);
     }

@@ -120,17 +120,13 @@ impl Daemon {
                 let has = self.transitions.escalates_by(*epoch).hooks.escalation_budget();
                 self.watchdog.escalate(now, limit.latest(now.plus(has)), fence)
             }
-            // If a demote is stuck, killing this process would not speed it up.
-            Order::Alarm(ExecutorAlarm::LettingGoFailed(_)) => {
+            // Killing this process would not speed up a demote that is stuck, or a record that waits for
+            // a disk.
+            Order::Alarm(ExecutorAlarm::LettingGoFailed(_)) | Order::MarkIdle { .. } => {
                 self.hold_lifeline(now);
                 self.watchdog.rest(now)
             }
             Order::Idle { .. } => self.watchdog.rest(now),
-            // Nothing is active any more, and the record waits for a disk.
-            Order::MarkIdle { .. } => {
-                self.hold_lifeline(now);
-                None
-            }
             Order::Promote { .. } | Order::Demote { .. } | Order::Say(_) | Order::Alarm(_) => None,
         };
         if let Some(message) = message {

@@ -11,6 +11,7 @@ use std::process::Command;
 use std::thread;
 use std::time::Duration;
 
+use control::interface::Resign;
 use harness::{Acting, Bed, StallingDisk, bossctl, until};
 use nix::sys::signal::{Signal, kill};
 use nix::sys::stat::Mode;
@@ -222,6 +223,23 @@ fn a_boss_whose_run_directory_hangs_demotes_in_time() {
     disk.set_frozen(false);
     bed.set_isolated(0, false);
     bed.agree_on(&after);
+}
+
+#[test]
+fn a_boss_whose_run_directory_hangs_can_resign() {
+    let test = "a_boss_whose_run_directory_hangs_can_resign";
+    let Some((mut bed, disk)) = with_a_directory_on_a_disk(test, "run") else { return };
+    bed.start_all().expect("started");
+    let boss = bed.make_boss(0);
+    bed.agree_on(&boss);
+    disk.set_frozen(true);
+    bed.client(1).resign(&Resign { force: None }).expect("two others could");
+    let after = successor(&mut bed, &boss);
+    bed.logged(0, "its disk does not answer: cannot record that nothing is active");
+    disk.set_frozen(false);
+    bed.agree_on(&after);
+    let again = bed.make_boss(0);
+    bed.judge(Some(&again));
 }
 
 #[test]

@@ -65,6 +65,7 @@ pub(crate) fn background(hooks_are_ready: Result<(), String>) -> Background {
         tls: Authority::new().issue("web", "beta"),
         last_epoch: 0,
         stuck: false,
+        lacks_record: false,
         ready: hooks_are_ready,
         served: false,
         last_directory: None,

@@ -47,7 +47,7 @@ impl Background {
         let not_renewed = self.not_renewed.as_ref();
         let not_renewed = not_renewed.map(|why| format!("its certificate was not renewed: {why}"));
         let known = [
-            (Unsafe, snapshot.stuck.then(|| stuck.to_owned())),
+            (Unsafe, (snapshot.stuck && !self.lacks_record).then(|| stuck.to_owned())),
             (Unsafe, self.alarm.clone()),
             (Unsafe, is_frozen.then(|| frozen.to_owned())),
             // `explain` shows the first problem of a node that is not ready.
