@@ -116,6 +116,29 @@ fn a_service_of_a_hook_that_succeeded_lives_until_the_leftovers_are_killed() {
 }
 
 #[test]
+fn a_job_that_detaches_itself_survives_a_failed_hook_that_informs() {
+    alone("a_job_that_detaches_itself_survives_a_failed_hook_that_informs", async {
+        let job = "until [ -e @/go ]; do sleep 0.01; done\n\
+                   (setsid sleep 60 & echo $! >@/job); : >@/detached";
+        let fails = ": >@/go; until [ -e @/detached ]; do sleep 0.01; done\n\
+                     (setsid sleep 60 & echo $! >@/pids); exit 1";
+        let hook = format!(
+            "case $1 in\npromote) ({job}) </dev/null >/dev/null 2>&1 & ;;\n\
+             members) {fails} ;;\nesac"
+        );
+        let bench = Bench::new();
+        bench.hook("10-a", &hook);
+        assert_eq!(bench.promote(LONG).await.result, PromoteResult::Ok);
+        let steps = bench.notify(&bench.calls(HookEvent::Members, None)).await;
+        assert!(!steps[0].outcome.is_done() && !lives(bench.pids()[0]));
+        let job = bench.lines("job")[0].parse().unwrap();
+        assert!(lives(job));
+        bench.demote(LONG, false).await;
+        assert!(!lives(job));
+    });
+}
+
+#[test]
 fn processes_that_a_promote_left_running_end_with_the_demote() {
     alone("processes_that_a_promote_left_running_end_with_the_demote", async {
         let bench = Bench::new();

@@ -190,7 +190,7 @@ impl HookProcesses {
         event: HookEvent,
     ) -> Vec<i32> {
         let search = self.ask(move |searches| async move {
-            searches.kill(main, group.as_deref(), &bystanders).await
+            searches.kill(main, group.as_deref(), &bystanders.of_event(event)).await
         });
         if let Some(left) = self.wait(search, self.patience(), Whose::of(event)).await {
             return left;

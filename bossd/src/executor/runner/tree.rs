@@ -4,10 +4,10 @@
 //!
 //! At most one hook runs at a time. So each child that is not spared, and did not exist before the
 //! hook started, counts as the hook's. This means that a process which a service of an earlier hook
-//! orphans during this call is killed too. That is acceptable: a kill follows only a failure, and
-//! the demote after it ends that service as well. A child that another thread is just starting is
-//! not counted. Without [`become_subreaper`] no process is adopted. Then only descendants that a
-//! walk has seen are found, and the hook's process group.
+//! orphans during this call is killed too. The job of the boss is known by its stamp, and survives a
+//! hook that has none. A child that another thread is just starting is not counted. Without
+//! [`become_subreaper`] no process is adopted. Then only descendants that a walk has seen are found,
+//! and the hook's process group.
 //!
 //! All of this waits for the kernel, so it runs on the thread of `runner::processes`.
 #![allow(clippy::disallowed_methods, reason = "nothing here runs on the permit's loop")]
@@ -36,6 +36,8 @@ use nix::unistd::Pid;
 use super::cgroup::ManagerGroups;
 use super::groups::Group;
 use crate::clock;
+use crate::executor::stamp::{Origin, Stamp};
+use crate::hooks::plan::HookEvent;
 use children::present_children;
 use process::{Process, ProcessTree, started_by};
 pub use spared::{Spared, SparedGuard, Starting};
@@ -51,7 +53,11 @@ pub fn become_subreaper() -> io::Result<()> {
 /// not its own. Children are not enough, because a service whose parent is about to exit is adopted
 /// a moment later.
 #[derive(Debug, Default)]
-pub struct Bystanders(BTreeSet<Process>);
+pub struct Bystanders {
+    known: BTreeSet<Process>,
+    /// Later processes with this stamp are not the hook's either.
+    stamp: Option<Stamp>,
+}
 
 impl Bystanders {
     /// Returns the present descendants.
@@ -59,19 +65,33 @@ impl Bystanders {
         let tree = ProcessTree::look();
         let mut known = tree.children_of(std::process::id().cast_signed()).into_iter().collect();
         tree.add_descendants(&mut known);
-        Self(known)
+        Self { known, stamp: None }
     }
 
     /// Leaves out this process, which was started for the hook.
     #[must_use]
     pub fn but(mut self, pid: u32) -> Self {
-        self.0.retain(|process| process.pid != as_pid(pid));
+        self.known.retain(|process| process.pid != as_pid(pid));
         self
+    }
+
+    /// Adds the job of the boss, if the hook only informs. No demote follows the failure of such a hook,
+    /// so the node would stay boss without its job.
+    #[must_use]
+    pub fn of_event(self, event: HookEvent) -> Self {
+        let informs =
+            !matches!(event, HookEvent::Promote | HookEvent::Reassert | HookEvent::Demote);
+        Self { stamp: informs.then(|| Stamp::of_any(Origin::Promote)), ..self }
+    }
+
+    fn contains(&self, process: &Process) -> bool {
+        self.known.contains(process) || self.stamp.is_some_and(|stamp| stamp.is_on(process.pid))
     }
 
     /// Returns those that still live, and what they have started since.
     fn with_descendants(&self, tree: &ProcessTree) -> BTreeSet<Process> {
-        let mut all: BTreeSet<_> = self.0.iter().copied().filter(Process::still_lives).collect();
+        let mut all: BTreeSet<_> =
+            self.known.iter().copied().filter(Process::still_lives).collect();
         tree.add_descendants(&mut all);
         all
     }
@@ -97,8 +117,10 @@ pub async fn kill(
         let members = group.map_or_default(Group::members).into_iter();
         let members: Vec<_> = members.filter_map(Process::read).filter(|it| it.lives).collect();
         let others = LazyCell::new(|| {
-            let is_spared =
-                |process: &Process| process.pid != root && spared.contains(tree, process);
+            let is_spared = |process: &Process| {
+                process.pid != root
+                    && (spared.contains(tree, process) || bystanders.contains(process))
+            };
             let mut others = members.iter().copied().filter(is_spared).collect();
             tree.add_descendants(&mut others);
             &others | &bystanders.with_descendants(tree)
@@ -117,7 +139,7 @@ pub async fn kill(
     };
     let one_by_one = kill_repeatedly(known, Some(root), |tree| {
         let mut found = reap_and_list(tree, spared);
-        found.retain(|process| !bystanders.0.contains(process));
+        found.retain(|process| !bystanders.contains(process));
         found.extend(in_group(tree).0);
         found
     });

@@ -29,7 +29,8 @@ fn the_kernels_lists_and_all_of_proc_name_the_same_child() {
 async fn a_group_with_a_service_is_not_killed_at_once_whenever_a_process_of_the_hook_ends() {
     let sleep = || std::process::Command::new("sleep").arg("60").spawn().unwrap();
     let mut service = sleep();
-    let bystanders = Bystanders(Process::read(as_pid(service.id())).into_iter().collect());
+    let known = Process::read(as_pid(service.id())).into_iter().collect();
+    let bystanders = Bystanders { known, stamp: None };
     for listed_at in 0..4 {
         let home = tempfile::tempdir().unwrap();
         let (list, at_once) = (home.path().join("cgroup.procs"), home.path().join("cgroup.kill"));

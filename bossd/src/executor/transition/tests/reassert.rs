@@ -42,6 +42,22 @@ fn a_reassert_calls_what_was_promoted_and_the_next_one_waits_its_time() {
 }
 
 #[test]
+fn a_refused_file_does_not_prevent_a_reassert_and_is_not_called() {
+    use std::os::unix::fs::PermissionsExt;
+    run(async {
+        let bench = Bench::new();
+        bench.hook("10-a", NOTE);
+        let mut queue = Queue::acting(bench, 3).await;
+        queue.bench.hook("20-new", NOTE);
+        let for_all = std::fs::Permissions::from_mode(0o777);
+        std::fs::set_permissions(queue.bench.path("hooks.d/20-new"), for_all).expect("ours");
+        queue.reassert(3, "an address is gone");
+        assert!(matches!(queue.next().await, Some(Outcome::Notified)));
+        assert_eq!(queue.bench.lines("log"), ["promote 10-a", "reassert 10-a"]);
+    });
+}
+
+#[test]
 fn nothing_is_reasserted_before_the_promote_after_the_demote_or_for_another_epoch() {
     run(async {
         let bench = Bench::new();
