@@ -1,6 +1,7 @@
 //! A store behind a program (`run:`): each request is one call of it. The elector and `bossd
 //! --check-store` both use it, so they read the same output in the same way.
 
+use store::check::{MISSING, REVIVED};
 use store::{Failure, Object, Store, Swap};
 
 use crate::ipc::store::{ProgramCall, ProgramOutput, ProgramVerb};
@@ -20,7 +21,15 @@ pub(crate) struct ProgramStore<C> {
 
 impl<C: Caller> ProgramStore<C> {
     async fn call(&self, verb: ProgramVerb) -> Result<Option<Object>, Failure> {
-        let (address, beside) = (self.address.clone(), self.beside.clone());
+        self.call_for(self.beside.clone(), verb).await
+    }
+
+    async fn call_for(
+        &self,
+        beside: Option<String>,
+        verb: ProgramVerb,
+    ) -> Result<Option<Object>, Failure> {
+        let address = self.address.clone();
         let output = self.caller.call(ProgramCall { address, beside, verb }).await;
         let object = output.and_then(|output| output.map(object_in).transpose());
         object.map_err(|why| Failure::Unknown(format!("the program of the store: {why}")))
@@ -36,6 +45,17 @@ impl<C: Caller> Store for ProgramStore<C> {
         let (expected, text) = (expected.map(str::to_owned), bytes.to_vec());
         let written = self.call(ProgramVerb::Swap { expected, text }).await?;
         Ok(written.map_or(Swap::Changed, |object| Swap::Done(object.tag)))
+    }
+
+    async fn revives(&self) -> Result<bool, Failure> {
+        // Only a version of the program itself is sure to have a form that it accepts.
+        let (Some(beside), Some(object)) = (&self.beside, self.read().await?) else {
+            return Ok(false);
+        };
+        let call = |verb| self.call_for(Some(format!("{beside}{MISSING}")), verb);
+        let swap = ProgramVerb::Swap { expected: Some(object.tag), text: REVIVED.into() };
+        // A program may take a missing record for an error. The read shows what has happened.
+        Ok(matches!(call(swap).await, Ok(Some(_))) || call(ProgramVerb::Read).await?.is_some())
     }
 }
 

@@ -74,6 +74,22 @@ fn a_store_can_have_a_vote_only_if_one_of_many_writers_wins() {
 }
 
 #[test]
+fn a_program_that_creates_a_missing_record_for_any_version_is_refused_until_that_is_deleted() {
+    let directory = tempfile::tempdir().expect("a directory");
+    let upsert = format!("[ ! -e \"$1\" ] || {KEEPS_ITS_WORD}");
+    for condition in [&upsert, KEEPS_ITS_WORD] {
+        let (status, said) = check(directory.path(), condition);
+        assert!(status == Some(1) && said.contains("if the object is missing"), "{said}");
+    }
+
+    // An error is no reason for a refusal, because the record stays missing.
+    let directory = tempfile::tempdir().expect("a directory");
+    let fails = format!("[ -e \"$1\" ] || [ -z \"$3\" ] || exit 2\n{KEEPS_ITS_WORD}");
+    let (status, said) = check(directory.path(), &fails);
+    assert_eq!(status, Some(0), "{said}");
+}
+
+#[test]
 fn a_key_with_the_data_of_another_program_is_refused_before_any_write() {
     let directory = tempfile::tempdir().expect("a directory");
     fs::write(directory.path().join("web"), "1\npostgres://db").expect("ours");

@@ -25,6 +25,12 @@ pub(crate) const CONNECTIONS: usize = WRITERS + 1;
 const TRIES: usize = 5;
 const PAUSE: Duration = Duration::from_secs(1);
 
+/// For [`Store::revives`]: the end of a key that a good store never has. No name of a server has a dot.
+pub const MISSING: &str = ".missing";
+/// What a bad store has under that key.
+pub const REVIVED: &str =
+    "boss check: this write had to be refused, because the object was missing\n";
+
 /// The store says that an object has changed, and a read shows that it has not.
 pub const REFUSES_CONDITION: &str = "it refuses a write for its condition, although the object has \
     not changed. Does a proxy change the ETags, or answer from a cache? If it is a program, that must be \
@@ -67,7 +73,8 @@ pub enum Unfit {
     IgnoresCondition,
     #[error(
         "this store ignores If-Match if the object is missing (MinIO did until September 2025), so two \
-         servers could act after a deletion. Upgrade it, and then delete the objects KEY.check-*"
+         servers could act after a deletion. Upgrade it, and then delete the objects KEY.check-*. If it is \
+         a program, that must create a record only for an empty version"
     )]
     RevivesDeleted,
     #[error(

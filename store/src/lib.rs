@@ -87,8 +87,8 @@ pub trait Store {
     ) -> impl Future<Output = Result<Swap, Failure>>;
 
     /// Finds out whether the store takes a write that expects a tag although the object is missing. It
-    /// tries that on another key, which a good store never has. Only S3 is tried, because servers of many
-    /// makers speak it.
+    /// tries that on another key, which a good store never has. Only S3 and programs are tried, because
+    /// they have many makers.
     fn revives(&self) -> impl Future<Output = Result<bool, Failure>> {
         async { Ok(false) }
     }

@@ -2,6 +2,7 @@
 
 use jiff::Timestamp;
 
+use crate::check::{MISSING, REVIVED};
 use crate::credentials::Keys;
 use crate::message::{Request, Response};
 use crate::place::Place;
@@ -13,11 +14,8 @@ mod tests;
 
 /// An S3 object is named by the hash of its content here, or by any other text in quotes.
 const TAG: &str = "etag";
-/// The end of a key that a good store never has. No name of a server has a dot.
-const MISSING: &str = ".missing";
 /// No content has this tag.
 pub(crate) const UNUSED_TAG: &str = "\"00000000000000000000000000000000\"";
-const REVIVED: &str = "boss check: this write had to be refused, because the object was missing\n";
 
 pub(crate) struct S3 {
     place: Place,

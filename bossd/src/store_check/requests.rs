@@ -111,13 +111,13 @@ impl CheckedStore {
         } else {
             check(Rc::clone(&beside)).await
         };
-        let figures = checked.map_err(|unfit| unfit.to_string())?;
+        let figures = checked.map_err(|unfit| self.refusal(&unfit))?;
         // Without a configuration, the record may be that of another cluster.
         let is_own = used_by.is_some() && used_by == self.cluster;
         let probed = probe(&*beside, is_own.then_some(&record), Tries::Several).await;
         let is_permission_unknown = match probed {
             ProbeResult::Forbidden(why) | ProbeResult::Unclear(why) => return Err(why),
-            ProbeResult::IgnoresCondition => return Err(Unfit::IgnoresCondition.to_string()),
+            ProbeResult::IgnoresCondition => return Err(self.refusal(&Unfit::IgnoresCondition)),
             ProbeResult::Passed => false,
             ProbeResult::NotBeside | ProbeResult::Impossible => {
                 is_own && self.place.program().is_none()
@@ -125,7 +125,17 @@ impl CheckedStore {
         };
         Ok(Findings { used_by, figures, ignores_credentials, is_permission_unknown })
     }
+
+    /// The daemons have their own results, which may be good by chance.
+    fn refusal(&self, unfit: &Unfit) -> String {
+        let is_in_use = unfit.is_proven() && self.in_use.as_ref() == Some(&self.address);
+        format!("{unfit}{}", if is_in_use { IN_USE } else { "" })
+    }
 }
+
+const IN_USE: &str = "\nThe cluster uses this store, and bossd does not learn this result. If `bossctl \
+                      status` shows that it still votes, move the record or remove its member \
+                      (boss-witness(7)).";
 
 /// A request to a host that does not answer takes five seconds.
 const MOST_HOSTS: usize = 3;

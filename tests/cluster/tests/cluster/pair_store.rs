@@ -217,6 +217,8 @@ fn a_store_that_would_bring_back_a_deleted_record_fails_each_check() {
         let output = check_store(&bed, 0);
         let says_why = String::from_utf8_lossy(&output.stderr).contains(why);
         assert_eq!((says_why, output.status.success()), (fails, !fails), "{output:?}");
+        let warns = String::from_utf8_lossy(&output.stderr).contains("The cluster uses this store");
+        assert_eq!(warns, fails, "{output:?}");
     }
 }
 
