@@ -48,7 +48,7 @@ impl Profile {
     }
 
     /// The round trip that the printed bounds assume.
-    const fn round_trip(self) -> Span {
+    pub const fn round_trip(self) -> Span {
         match self {
             Self::Fast => Span::from_millis(1),
             Self::Lan => Span::from_millis(5),
@@ -205,7 +205,11 @@ impl Timing {
 
     /// Returns what an operator can expect with this number of voters, without the time of hooks.
     pub fn bounds(&self, voters: u32) -> Bounds {
-        let rtt = self.profile.round_trip();
+        self.bounds_with(voters, self.profile.round_trip())
+    }
+
+    /// The same if each answer of another voter takes `rtt`.
+    pub fn bounds_with(&self, voters: u32, rtt: Span) -> Bounds {
         let fsync = self.profile.durable_write();
         let write = rtt.plus(fsync);
         let slots = self.slot.times(u64::from(voters.saturating_sub(1)));

@@ -48,6 +48,7 @@ fn the_report_says_who_can_take_over_how_fast_and_that_nothing_was_asked() {
         "  quorum                 2 of 3 votes, survives the loss of 1 server\n",
         "  can take over          alpha or beta: the vote in tie replaces that of the other\n",
         "10.0 s more if the two could not reach each other before",
+        "Both assume that the store answers within 50 ms.",
         "`bossctl store check` tests whether it can be a witness.\n",
     ] {
         assert!(suited.contains(line), "{line}{suited}");

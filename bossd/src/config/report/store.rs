@@ -27,6 +27,10 @@ impl ReportText {
                 "{most} more if the two could not reach each other before: the boss then had a \
                  promise in {name}, which has to end first."
             ));
+            self.note(&format!(
+                "Both assume that the store answers within {}. `bossctl explain` uses its last answer.",
+                timing.profile.round_trip()
+            ));
         }
         self.line("requests", &"a read by each server every 5 minutes, and a write every hour");
         self.note(&format!(

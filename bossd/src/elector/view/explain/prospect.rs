@@ -72,7 +72,11 @@ pub(super) fn if_lost(about: &ExplainedNode<'_>) -> String {
     let worst = timing_of_boss(&about.snapshot.state).bounds(status.quorum.voters).host_loss_worst;
     match boss {
         Some(boss) => {
-            let delays = [earlier_lease(about.snapshot), store_grounds::delay(about, boss)];
+            let delays = [
+                earlier_lease(about.snapshot),
+                store_grounds::delay(about, boss),
+                store_grounds::slowness(about),
+            ];
             let (more, why): (Vec<_>, Vec<_>) = delays.into_iter().flatten().unzip();
             let worst = more.into_iter().fold(worst, Span::plus);
             let why = if why.is_empty() {

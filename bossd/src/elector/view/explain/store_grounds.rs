@@ -130,6 +130,15 @@ pub(super) fn delay(about: &ExplainedNode<'_>, boss: &str) -> Option<(Span, Stri
     is_known.then_some((lasts, why))
 }
 
+/// Returns how much longer a failover takes if the store stays slower than the profile assumes, and why.
+pub(super) fn slowness(about: &ExplainedNode<'_>) -> Option<(Span, String)> {
+    let (tie, store) = store_status::of(about.status)?;
+    let (took, timing) = (Span::from_millis(store.took_ms?), &about.snapshot.state.timing);
+    let worst = |rtt| timing.bounds_with(about.status.quorum.voters, rtt).host_loss_worst;
+    let more = worst(took).minus(worst(timing.profile.round_trip()));
+    (more > Span::ZERO).then(|| (more, format!("the last answer of {} took {took}", tie.name)))
+}
+
 #[cfg(test)]
 mod tests {
     use control::explanation::Explanation;
@@ -243,6 +252,18 @@ mod tests {
         );
         assert!(if_beta_died(|_| ()).ends_with(" within 1302 ms"));
         assert!(promised.contains(" within 11."), "{promised}");
+    }
+
+    #[test]
+    fn the_prediction_includes_a_store_that_is_slower_than_the_profile_assumes() {
+        let with = |took_ms| {
+            if_beta_died(|status| {
+                status.members[2].store.as_mut().expect("a store").took_ms = Some(took_ms);
+            })
+        };
+        assert!(with(5).ends_with(" within 1302 ms"), "{}", with(5));
+        let slow = " within 1887 ms, because the last answer of gamma took 200 ms";
+        assert!(with(200).ends_with(slow), "{}", with(200));
     }
 
     #[test]

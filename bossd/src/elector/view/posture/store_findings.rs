@@ -5,6 +5,7 @@ use control::model::Level::{Degraded, Safe, Unsafe};
 use control::model::{Level, Member, Status};
 use election::Span;
 
+use super::cluster::successors_of;
 use crate::clock::utc;
 use crate::config::LONGEST_LEASE;
 use crate::elector::view::store_status::{REPLACE, lease_for, of};
@@ -153,7 +154,7 @@ pub(super) fn hidden_boss(status: &Status) -> Option<String> {
     let (to, tie, node) = (&promise.to, &member.name, &status.node);
     let is_hidden = status.member(to).is_some_and(|it| !it.connected && it.name != *node);
     let whole = Span::from_millis(promise.renewed_ms.saturating_add(promise.left_ms));
-    let is_out = status.member(node).is_none_or(|me| me.drained.is_some() || !me.votes_now());
+    let is_out = !member.votes_now() || !successors_of(status, to).any(|it| it.name == *node);
     let then = if is_out || status.paused.is_some() {
         format!("{node} cannot take over; `bossctl explain` says why")
     } else {
@@ -176,7 +177,7 @@ fn other_server(status: &Status) -> Option<&str> {
 
 #[cfg(test)]
 mod tests {
-    use control::model::{StorePromise, StoreStatus};
+    use control::model::{Kind, StorePromise, StoreStatus};
 
     use super::super::judge;
     use super::*;
@@ -261,6 +262,16 @@ mod tests {
         let paused =
             Status { paused: serde_json::from_str("{}").expect("a pause"), ..status.clone() };
         assert!(reasons(&paused).contains("beta cannot take over"), "{}", reasons(&paused));
+        let obstacles: [fn(&mut Status); 3] = [
+            |status| status.members[2].connected = false,
+            |status| status.members[1].hooks_ok = Some(false),
+            |status| status.members[1].kind = Kind::Witness,
+        ];
+        for obstacle in obstacles {
+            let mut status = status.clone();
+            obstacle(&mut status);
+            assert!(reasons(&status).contains("beta cannot take over"), "{}", reasons(&status));
+        }
         status.members[1].vote_lost = Some("its state directory is new".to_owned());
         assert!(reasons(&status).contains("beta cannot take over"), "{}", reasons(&status));
         status.members[0].connected = true;
