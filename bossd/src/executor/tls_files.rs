@@ -145,21 +145,28 @@ fn trouble(config: &Config, in_use: &TlsMaterial, begin: &Begin) -> Option<Strin
     Some(format!("{error}. {}", restart.unwrap_or_else(|| WOULD_FAIL.to_owned())))
 }
 
-/// When the certificate in use begins, in seconds since 1970. It is parsed only once.
-type Begin = OnceLock<i64>;
+/// When the certificate in use and its authority begin, in seconds since 1970. They are parsed only once.
+type Begin = OnceLock<(i64, i64)>;
 
-/// Returns the problem if the clock was set back to before the certificate in use. The text has no present
-/// time, so that it is logged once.
+/// Returns the problem if the clock was set back to before one of them. The text has no present time, so
+/// that it is logged once.
 fn too_early(in_use: &TlsMaterial, begin: &Begin) -> Option<String> {
     let now = UnixTime::now();
-    let begin = *begin.get_or_init(|| in_use.facts(now).map_or(0, |facts| facts.not_before));
-    (now.as_secs().cast_signed() < begin).then(|| {
-        format!(
+    let (begin, of_authority) = *begin.get_or_init(|| {
+        in_use.facts(now).map_or_default(|facts| (facts.not_before, facts.authority_not_before))
+    });
+    let now_s = now.as_secs().cast_signed();
+    if now_s < begin {
+        return Some(format!(
             "{}: is not valid before {}, so a lost connection may not come back; set the clock of this \
              server, or run `bossctl ca renew NODE` if it is right. {WOULD_FAIL}",
             in_use.certificate.path.display(),
             date(begin)
-        )
+        ));
+    }
+    (now_s < of_authority).then(|| {
+        let (path, begin) = (in_use.ca.path.display(), date(of_authority));
+        format!("{path}: is not valid before {begin}; set the clock of this server. {WOULD_FAIL}")
     })
 }
 
@@ -254,6 +261,21 @@ impl TlsWatch {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::tls::authority::{Authority, HOUR};
+
+    /// A certificate keeps its beginning when the authority is replaced.
+    #[test]
+    fn a_clock_before_the_beginning_of_the_certificate_or_of_its_authority_is_a_problem() {
+        let problem = |authority_from, from| {
+            let files = Authority::beginning(authority_from).issue_between("web", "a", from, HOUR);
+            let problem = too_early(&files, &Begin::default());
+            assert_eq!(problem.is_some(), files.check("web", "a", UnixTime::now()).is_err());
+            problem.unwrap_or_default()
+        };
+        assert_eq!(problem(-HOUR, -HOUR), "");
+        assert!(problem(-HOUR, HOUR / 2).starts_with("node.crt: is not valid before"));
+        assert!(problem(HOUR / 2, -HOUR).starts_with("ca.crt: is not valid before"));
+    }
 
     #[test]
     fn every_unreadable_tls_file_is_named_and_a_pipe_or_a_large_file_blocks_nothing() {

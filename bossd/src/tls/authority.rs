@@ -18,7 +18,12 @@ pub(crate) struct Authority(CertifiedIssuer<'static, KeyPair>);
 
 impl Authority {
     pub(crate) fn new() -> Self {
-        let mut params = params(-HOUR, 24 * HOUR);
+        Self::beginning(-HOUR)
+    }
+
+    /// Valid from `from`, in seconds relative to now.
+    pub(crate) fn beginning(from: i64) -> Self {
+        let mut params = params(from, 24 * HOUR);
         params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
         params.distinguished_name.push(DnType::OrganizationName, ::authority::CA_ORGANISATION);

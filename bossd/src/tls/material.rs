@@ -120,6 +120,7 @@ impl TlsMaterial {
             identity: identity::of_certificate(leaf).map_err(of_certificate)?,
             not_before: dates.not_before,
             not_after: dates.not_after,
+            authority_not_before: authority.not_before,
             authority_not_after: authority.not_after,
             fingerprint: identity::fingerprint(leaf),
             authorities: parsed.ca.iter().map(identity::fingerprint).collect(),
@@ -227,6 +228,8 @@ pub struct CertFacts {
     pub not_before: i64,
     /// End of validity, in seconds since 1970.
     pub not_after: i64,
+    /// Start of validity of the authority that issued it.
+    pub authority_not_before: i64,
     /// End of validity of the authority that issued it.
     pub authority_not_after: i64,
     /// Its SHA-256, as `bossctl ca show` prints it.
