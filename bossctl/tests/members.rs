@@ -267,6 +267,23 @@ fn the_new_leader_is_asked_again_until_the_old_one_is_removed() {
 }
 
 #[test]
+fn a_removal_that_only_a_leader_without_a_majority_has_is_not_reported() {
+    let mut replies = handover_to("beta", foreseen(|_| {}));
+    let cut_off = status_with(|status| {
+        status["members"].as_array_mut().expect("a list").remove(0);
+        status["node"] = "beta".into();
+        for key in ["lease_left_ms", "promise_left_ms", "promise_to"] {
+            status["this"][key] = Value::Null;
+        }
+    });
+    replies.extend([refusing(RefusalKind::TryAgain, "the leader was lost"), vec![cut_off]]);
+    replies.push(vec![done("the next leader has removed alpha")]);
+    let daemon = Daemon::new(replies);
+    let output = bossctl(&daemon.socket(), &["member", "remove", "alpha"]);
+    expect(&output, 0, "the next leader has removed alpha");
+}
+
+#[test]
 fn the_leader_stays_if_its_handover_is_impossible_or_in_vain_or_fails() {
     let nobody = foreseen(|preview| {
         preview["accepted"] = false.into();

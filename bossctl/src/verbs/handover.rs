@@ -120,11 +120,19 @@ fn ask_successor(socket: &Path, change: &ChangeMember) -> Result<Done, Failure> 
         thread::sleep(AGAIN);
         // A member that asks for its own removal may be disconnected before it has the answer.
         let node = &change.node;
-        if change.change == MemberChange::Remove && status(socket)?.member(node).is_none() {
+        if change.change == MemberChange::Remove && is_removed(&status(socket)?, node) {
             let text = format!("{node} is no longer a member. Next, stop bossd there");
             return Ok(Done { text, ..Done::default() });
         }
     }
+}
+
+/// A leader that is cut off has a removal that the next one may not have.
+fn is_removed(status: &Status, node: &str) -> bool {
+    let this = &status.this;
+    let promise = this.promise_to.as_ref().and(this.promise_left_ms);
+    let has_leader = this.lease_left_ms.or(promise).is_some_and(|left| left > 0);
+    status.member(node).is_none() && (status.node == node || has_leader)
 }
 
 fn status(socket: &Path) -> Result<Status, Failure> {
