@@ -31,6 +31,8 @@ pub(super) struct Heard {
     pub(super) tasks: Arc<Vec<Task>>,
     /// Since when the daemon does not answer, in seconds since 1970. `None` if it does.
     pub(super) silent_since_s: Option<u64>,
+    /// Its reason, if it has refused the last request for the status.
+    pub(super) refusal: Option<String>,
 }
 
 pub(super) struct Feeds(Arc<Mutex<Heard>>);
@@ -44,6 +46,7 @@ impl Feeds {
             if_lost: None,
             tasks: Arc::default(),
             silent_since_s: None,
+            refusal: None,
         };
         let heard = Arc::new(Mutex::new(heard));
         let (nudge, changes) = channel();
@@ -71,7 +74,7 @@ impl Feed {
         let mut situation = None;
         loop {
             // This ends only with an error.
-            let _ended = Client::connect(&self.socket, PATIENCE).and_then(|client| {
+            let Err(error) = Client::connect(&self.socket, PATIENCE).and_then(|client| {
                 client.watch(|status| {
                     self.note(status);
                     let now = Some(Situation::of(status));
@@ -83,7 +86,7 @@ impl Feed {
                     ControlFlow::<Infallible>::Continue(())
                 })
             });
-            lock(&self.heard).silent_since_s.get_or_insert_with(now_s);
+            self.note_end(&error);
             thread::sleep(BETWEEN_TRIES);
         }
     }
@@ -92,6 +95,12 @@ impl Feed {
         let status = Arc::new(status.clone());
         let mut heard = lock(&self.heard);
         (heard.status, heard.silent_since_s) = (status, None);
+    }
+
+    fn note_end(&self, error: &ClientError) {
+        let mut heard = lock(&self.heard);
+        heard.silent_since_s.get_or_insert_with(now_s);
+        heard.refusal = matches!(error, ClientError::Refused(_)).then(|| error.to_string());
     }
 
     /// Asks for the rest again and again, over one connection. The other thread reports errors.

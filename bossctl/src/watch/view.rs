@@ -12,7 +12,7 @@ use super::details::{Detail, details};
 use super::feeds::Heard;
 use super::filter::Filter;
 use super::keys;
-use crate::render::urgency;
+use crate::render::{plain, urgency};
 use crate::screen::members;
 use crate::screen::overview::Overview;
 use crate::screen::paint::Paint;
@@ -90,7 +90,7 @@ pub(super) fn listed<'a>(
 }
 
 fn overview(picture: &Picture<'_>) -> Overview {
-    let Heard { status, history, if_lost, silent_since_s, .. } = picture.heard;
+    let Heard { status, history, if_lost, silent_since_s, refusal, .. } = picture.heard;
     let epoch = status.boss.as_ref().map(|boss| boss.epoch);
     let entries = history.iter().flat_map(|history| &history.entries);
     let entry = entries.filter(|entry| entry.from_start).find(|it| Some(it.epoch) == epoch);
@@ -108,10 +108,13 @@ fn overview(picture: &Picture<'_>) -> Overview {
     }
     if let Some(since_s) = silent_since_s {
         let since = time(*since_s, picture.now_s);
-        let why = format!(
-            "bossd does not answer since {since}, and all below is older; see `systemctl status \
-             bossd`"
-        );
+        let why = match refusal {
+            Some(why) => format!("all below is older than {since}: {}", plain(why)),
+            None => format!(
+                "bossd does not answer since {since}, and all below is older; see `systemctl status \
+                 bossd`"
+            ),
+        };
         (overview.level, overview.reasons) = (None, vec![why]);
     }
     overview

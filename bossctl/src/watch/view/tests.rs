@@ -41,6 +41,7 @@ fn heard() -> Heard {
         if_lost: Some(if_lost.to_owned()),
         tasks: Arc::new(tasks.tasks),
         silent_since_s: None,
+        refusal: None,
     }
 }
 
@@ -110,6 +111,9 @@ fn the_last_picture_stays_when_the_daemon_is_silent() {
     let text = letters(&drawn(&picture(&heard), false, 80, 24));
     assert!(text.starts_with("web UNKNOWN: bossd does not answer since 14:16:35"), "{text}");
     assert!(text.contains("boss alpha, epoch 1790000007, since 14:13:25"), "{text}");
+    let heard = Heard { refusal: Some("it is too long".to_owned()), ..heard };
+    let text = letters(&drawn(&picture(&heard), false, 80, 24));
+    assert!(text.starts_with("web UNKNOWN: all below is older than 14:16:35: it is too"), "{text}");
 }
 
 #[test]
