@@ -119,6 +119,7 @@ impl Node {
             version: self.durable.state.version,
             facts: Facts {
                 ready: self.could_take_over(now),
+                disk_ok: self.facts.disk_ok && !self.disk_hangs(now),
                 cut_off: self.is_cut_off(now),
                 epoch: self.epoch_beyond(env.term),
                 released,

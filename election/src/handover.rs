@@ -75,7 +75,7 @@ impl fmt::Display for Unfit {
             Self::NotReady => f.write_str(
                 "its hooks are not in order, its host is about to sleep, or it is stopping",
             ),
-            Self::Disk => f.write_str("its disk refuses writes"),
+            Self::Disk => f.write_str("its disk refuses writes, or hangs"),
         }
     }
 }

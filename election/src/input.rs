@@ -98,6 +98,7 @@ impl Node {
 
     /// Handles the result of a write: it is durable, or it was refused before it reached the disk.
     pub fn handle_written(&mut self, now: Moment, written: Written) {
+        self.writes.end(now);
         if written.durable {
             if let Some(hard) = self.outbox.written(written.generation) {
                 let before = std::mem::replace(&mut self.durable, hard);
@@ -164,6 +165,7 @@ impl Node {
             self.left = true;
             self.outbox.push(0, Effect::Left);
         }
+        self.time_write(now);
         self.check_invariants(now);
     }
 

@@ -148,6 +148,9 @@ impl Node {
         if self.has_lost_its_lease(now) {
             return;
         }
+        if self.is_held_up_by_disk(now) {
+            return self.leave_leadership(Reason::DiskHangs);
+        }
         self.commit_if_acknowledged();
         self.advance_refresh(now);
         self.heartbeat_if_due(now);

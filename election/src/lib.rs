@@ -49,6 +49,7 @@ mod hard_state;
 mod health;
 mod hearing;
 mod heartbeat;
+mod hung_disk;
 mod id;
 mod illness;
 mod input;

@@ -8,6 +8,7 @@ use crate::candidate::{Candidate, PreCandidate};
 use crate::follower::Campaign;
 use crate::handover::{Handover, Stage, Trial};
 use crate::heartbeat::SentHeartbeat;
+use crate::hung_disk::WriteTimes;
 use crate::jitter::Jitter;
 use crate::leader::{Leader, Progress};
 use crate::lease::{Lease, Promise};
@@ -89,6 +90,7 @@ impl Node {
             founds: _,
             listed: _,
             retry_write_at,
+            writes: WriteTimes { began, last_took: _ },
             followed: _,
             leader_phase: _,
             role,
@@ -109,6 +111,7 @@ impl Node {
             trial.shift(passed);
         }
         maybe_earlier(retry_write_at, passed);
+        maybe_earlier(began, passed);
         maybe_earlier(written_at, passed);
         role.shift(passed);
     }
@@ -116,12 +119,14 @@ impl Node {
     /// Renumbers counters and forgets what only the log would show. A renumbered node answers every
     /// event as before, if messages and writes under way are renumbered likewise. Jitter restarts,
     /// so a model gets the same value each time. All jitter stays below `tick`, the model's step of
-    /// time, so only its presence matters. A model has no roles, so their numbers stay.
+    /// time, so only its presence matters. A model has no roles, so their numbers stay. Its disks never
+    /// hang (K3).
     pub fn renumber(&mut self, now: Moment, tick: Span) -> Renumbering {
         let generation = self.outbox.count_from_durable();
         self.term_generation = self.term_generation.saturating_sub(generation);
         self.complaints.clear();
         self.followed = None;
+        self.writes = WriteTimes::default();
         self.leader_phase = None;
         self.jitter = Jitter::new(0);
         if self.hard.state.timing.slot.times(8) < tick {

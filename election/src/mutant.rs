@@ -204,6 +204,8 @@ mutants! {
     K1CountsOwnCopyEarly,
     /// K2: a boss with a full disk publishes by itself, although no other node could follow it.
     K2WritesToFullDisk,
+    /// K3: a node waits for a write for ever, and says that its disk works.
+    K3WaitsForDisk,
     /// S1: a restarted voter waits half of what it may have promised.
     S1WaitsHalf,
     /// E1: an elected leader has a lease at once.

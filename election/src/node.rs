@@ -11,6 +11,7 @@ use crate::follower::{Campaign, LeaderPhase};
 use crate::handover::Trial;
 use crate::hard_state::HardState;
 use crate::hearing::Listed;
+use crate::hung_disk::WriteTimes;
 use crate::id::{ClusterId, Epoch, Incarnation, NodeId, Term};
 use crate::jitter::Jitter;
 use crate::leader::Leader;
@@ -134,6 +135,7 @@ pub struct Node {
     pub(crate) founds: bool,
     pub(crate) listed: Listed,
     pub(crate) retry_write_at: Option<Moment>,
+    pub(crate) writes: WriteTimes,
     pub(crate) followed: Option<(NodeId, Epoch)>,
     pub(crate) leader_phase: Option<LeaderPhase>,
     pub(crate) role: OwnRole,
@@ -218,6 +220,7 @@ impl Node {
             founds: true,
             listed: Listed::InCluster,
             retry_write_at: None,
+            writes: WriteTimes::default(),
             followed: None,
             leader_phase: None,
             role: OwnRole::default(),

@@ -88,6 +88,8 @@ pub enum Reason {
     /// The daemon stops.
     Leaving,
     DiskRefused,
+    /// K3: a write does not return.
+    DiskHangs,
     /// The demote hooks and the escalation have failed (X7).
     LettingGoFailed,
     /// No effect is active, but the marker cannot say so (X5).
@@ -267,6 +269,7 @@ impl fmt::Display for Reason {
             Self::PermitOver => "permit over",
             Self::Leaving => "leaving",
             Self::DiskRefused => "the disk refuses writes",
+            Self::DiskHangs => "its disk does not answer",
             Self::LettingGoFailed => "demote failed",
             Self::NotRecorded => "the end of its job cannot be recorded",
             Self::LeaseOver => "lease over",

@@ -30,8 +30,8 @@ const FOR_EVERY_RULE: u64 = 600;
 /// The scripts `confirm_alive`, `member_*`,
 /// `no_ping_pong`, `demote_again`, `role_*` and `store_*` notice them. A boss that hands over before its
 /// first result breaks no property; `boss_without_result` notices that. Nor does one that demotes
-/// for a full disk (K2); `full_disk_spared` notices that mutant.
-const OUTSIDE: [Broken; 33] = [
+/// for a full disk (K2); `full_disk_spared` notices that mutant. No disk hangs for ever (K3), as in `hung_disk`.
+const OUTSIDE: [Broken; 34] = [
     Broken::Core(Mutant::V7BelievesForEver),
     Broken::Core(Mutant::W2KeepsSmallRho),
     Broken::Core(Mutant::R1IgnoresUnpromised),
@@ -54,6 +54,7 @@ const OUTSIDE: [Broken; 33] = [
     Broken::Core(Mutant::H6ForgetsChanges),
     Broken::Core(Mutant::G3DecidesAtOnce),
     Broken::Core(Mutant::K2WritesToFullDisk),
+    Broken::Core(Mutant::K3WaitsForDisk),
     Broken::Core(Mutant::G4CountsFromReceipt),
     Broken::Core(Mutant::G4PermitsAfterRelease),
     Broken::Core(Mutant::G4RestsOnLongLease),

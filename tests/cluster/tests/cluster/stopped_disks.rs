@@ -255,6 +255,25 @@ fn a_boss_whose_state_disk_hangs_demotes_in_time() {
     disk.set_frozen(false);
 }
 
+/// K3
+#[test]
+fn a_boss_whose_state_disk_hangs_can_resign() {
+    let test = "a_boss_whose_state_disk_hangs_can_resign";
+    let Some((mut bed, disk)) = with_a_directory_on_a_disk(test, "state") else { return };
+    bed.start_all().expect("started");
+    let boss = bed.make_boss(0);
+    bed.agree_on(&boss);
+    disk.set_frozen(true);
+    // The answer may wait for the disk.
+    let _ = bed.client(0).resign(&Resign { force: Some(true) });
+    let after = successor(&mut bed, &boss);
+    bed.logged(0, "its disk does not answer");
+    assert!(!bed.status_of(0).this.disk_ok);
+    disk.set_frozen(false);
+    bed.agree_on(&after);
+    bed.judge(Some(&after));
+}
+
 /// Prepares three members. alpha has its configuration and certificates on a disk that can be
 /// stalled.
 fn with_configuration_on_a_disk(test: &str) -> Option<(Bed, StallingDisk)> {
