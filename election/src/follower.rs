@@ -302,6 +302,7 @@ impl Node {
             // Its term must be durable before it asks for the next one.
             && self.outbox.is_durable(self.term_generation)
             && self.facts.disk_ok
+            && !self.disk_hangs(now)
             && !self.leaving
             && self.counts()
             && self.hard.state.members.has_vote(&self.me)

@@ -40,7 +40,7 @@ impl Node {
             && !self.sabotage.is(Mutant::K3WaitsForDisk)
     }
 
-    /// Returns whether this leader keeps the cluster without a boss. A boss needs no write.
+    /// Returns whether this leader keeps the cluster without a boss. The job of a boss needs no write.
     pub(crate) fn is_held_up_by_disk(&self, now: Moment) -> bool {
         matches!(self.phase, Phase::Idle | Phase::Waiting) && self.disk_hangs(now)
     }

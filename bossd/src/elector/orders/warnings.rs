@@ -43,7 +43,11 @@ impl MemberWarnings {
         preview: &mut Preview,
     ) -> Option<Refusal> {
         let failed = leader.peers.iter().filter(|it| it.facts.is_some_and(|it| !it.disk_ok));
-        let full: Vec<_> = self.full.iter().chain(failed.map(|peer| &peer.node)).collect();
+        let own = (!leader.facts.disk_ok).then_some(&leader.me);
+        let failed: Vec<_> = failed.map(|peer| &peer.node).chain(own).collect();
+        // K3: a full disk has a warning.
+        let may_hang = failed.iter().any(|node| !self.full.contains(node));
+        let full: Vec<_> = self.full.iter().chain(failed).collect();
         if full.is_empty() || preview.refused.is_some() {
             return None;
         }
@@ -70,6 +74,9 @@ impl MemberWarnings {
         };
         if matches!(command, Command::Resign { .. } | Command::Drain { .. }) {
             refusal.text.push_str(", or use --force to try the command anyway");
+        }
+        if may_hang {
+            refusal.text.push_str(". If that disk has room, check whether it hangs");
         }
         preview.successor = None;
         Some(refusal)

@@ -120,6 +120,18 @@ fn a_write_that_has_failed_counts_like_a_warning() {
 }
 
 #[test]
+fn a_boss_whose_disk_hangs_stays_if_its_vote_is_needed() {
+    let judge = |gamma_is_connected| {
+        let mut leader = leader(gamma_is_connected);
+        leader.facts.disk_ok = false;
+        MemberWarnings::default().judge(&to_alpha(), &leader, &mut preview(true, &["alpha"]))
+    };
+    assert_eq!(judge(true), None);
+    let refusal = judge(false).expect("refused");
+    assert!(refusal.text.ends_with("check whether it hangs"), "{refusal}");
+}
+
+#[test]
 fn the_refusal_of_the_core_comes_first() {
     let mut preview = Preview { refused: Some(CommandError::NoBoss), ..preview(true, &["alpha"]) };
     assert_eq!(full("alpha").judge(&to_alpha(), &leader(false), &mut preview), None);
