@@ -119,7 +119,7 @@ impl Node {
             version: self.durable.state.version,
             facts: Facts {
                 ready: self.could_take_over(now),
-                disk_ok: self.facts.disk_ok && !self.disk_hangs(now),
+                disk_ok: self.disk_works(now),
                 cut_off: self.is_cut_off(now),
                 epoch: self.epoch_beyond(env.term),
                 released,
@@ -301,8 +301,7 @@ impl Node {
             && self.executor.is_idle()
             // Its term must be durable before it asks for the next one.
             && self.outbox.is_durable(self.term_generation)
-            && self.facts.disk_ok
-            && !self.disk_hangs(now)
+            && self.disk_works(now)
             && !self.leaving
             && self.counts()
             && self.hard.state.members.has_vote(&self.me)

@@ -34,7 +34,12 @@ impl Node {
         self.writes.began = self.outbox.is_outstanding().then_some(began);
     }
 
-    pub(crate) fn disk_hangs(&self, now: Moment) -> bool {
+    /// Returns whether the disk neither refuses writes nor hangs.
+    pub(crate) fn disk_works(&self, now: Moment) -> bool {
+        self.facts.disk_ok && !self.disk_hangs(now)
+    }
+
+    fn disk_hangs(&self, now: Moment) -> bool {
         let patience = self.writes.last_took.times(2).clamp(SHORTEST, LONGEST);
         self.writes.began.is_some_and(|began| began.plus(patience).over_when_both(now))
             && !self.sabotage.is(Mutant::K3WaitsForDisk)

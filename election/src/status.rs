@@ -144,7 +144,7 @@ impl Node {
             gives_way_for: self.gives_way_for(now),
             spares_disk: self.spares_disk(now),
             promise_to: self.promise.to.as_ref().map(|(node, _)| node.clone()),
-            facts: Facts { disk_ok: self.facts.disk_ok && !self.disk_hangs(now), ..self.facts },
+            facts: Facts { disk_ok: self.disk_works(now), ..self.facts },
             ineligible: self.ineligible(&self.me, now).or_else(|| self.unhealthy(&self.me, now)),
             waits_for,
             stuck: self.executor.stuck,

@@ -45,7 +45,7 @@ impl MemberWarnings {
         let failed = leader.peers.iter().filter(|it| it.facts.is_some_and(|it| !it.disk_ok));
         let own = (!leader.facts.disk_ok).then_some(&leader.me);
         let failed: Vec<_> = failed.map(|peer| &peer.node).chain(own).collect();
-        // K3: a full disk has a warning.
+        // K3: a member warns of a full disk, so one without a warning may hang.
         let may_hang = failed.iter().any(|node| !self.full.contains(node));
         let full: Vec<_> = self.full.iter().chain(failed).collect();
         if full.is_empty() || preview.refused.is_some() {

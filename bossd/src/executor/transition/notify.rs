@@ -113,14 +113,13 @@ impl Transitions {
                     found.unwrap_or_else(|| Err(does_not_answer(&config.hooks.directory)))
                 }
             };
-            // The promoted hooks need no list of the directory, and each is checked at its call.
-            let is_of_promote = event == HookEvent::Reassert && started.is_some();
-            let found =
-                found.or_else(
-                    |problem| {
-                        if is_of_promote { Ok((Vec::new(), false)) } else { Err(problem) }
-                    },
-                );
+            let found = match found {
+                // The promoted hooks need no list of the directory, and each is checked at its call.
+                Err(_) if event == HookEvent::Reassert && started.is_some() => {
+                    Ok((Vec::new(), false))
+                }
+                found => found,
+            };
             let (mut is_change, was_cancelled) = (false, cancelled.clone());
             let calls = match found {
                 Ok((hooks, has_scripts)) => {
