@@ -20,6 +20,7 @@ use harness::{Acting, Bed, Crowd, Edge, Line, Seen, acting, boot_ns, until, unti
 use nix::sys::signal::{Signal, kill};
 
 use crate::remedies::free_address;
+use crate::run_directory::break_marker;
 use crate::steps::whole;
 use crate::three;
 
@@ -183,9 +184,8 @@ fn without_the_timer() -> Bed {
 /// recorded "idle". Another node must take over.
 fn freeze_after_demote(mut bed: Bed, cause: impl FnOnce(&mut Bed, usize)) {
     let boss = whole(&mut bed);
-    // X5: the node keeps the lease until it has recorded "idle".
-    let marker = bed.node(boss.index).dir.join("run/acting");
-    fs::remove_file(&marker).and_then(|()| fs::create_dir(&marker)).expect("our own directory");
+    // X5: the node keeps the lease while it tries to record "idle".
+    let marker = break_marker(&bed, boss.index);
     cause(&mut bed, boss.index);
     // The executor reports this after the end of its effects.
     bed.until("the alarm about the record", |seen| {

@@ -66,6 +66,7 @@ mod renewing;
 mod restarts;
 mod roles;
 mod rotation;
+mod run_directory;
 mod running_hooks;
 mod scores;
 mod shadow;

@@ -12,13 +12,14 @@ use std::thread;
 use std::time::Duration;
 
 use control::interface::Resign;
+use control::model::Phase;
 use harness::{Acting, Bed, StallingDisk, bossctl, until};
 use nix::sys::signal::{Signal, kill};
 use nix::sys::stat::Mode;
 use nix::unistd::mkfifo;
 
 use crate::bad_disk::FreezingDisk;
-use crate::steps::{escalate_with, restart};
+use crate::steps::{drain, escalate_with, restart};
 use crate::three;
 
 /// The executor's log message after its loop had to wait.
@@ -264,11 +265,12 @@ fn a_boss_whose_state_disk_hangs_can_resign() {
     let boss = bed.make_boss(0);
     bed.agree_on(&boss);
     disk.set_frozen(true);
-    // The answer may wait for the disk.
-    let _ = bed.client(0).resign(&Resign { force: Some(true) });
+    drain(&bed, 0, "gamma").expect_err("it needs a write");
+    bed.until("the finding", |seen| (!seen[0].status()?.this.disk_ok).then_some(()));
+    assert_eq!(bed.status_of(0).this.phase, Phase::Boss);
+    bed.client(0).resign(&Resign { force: None }).expect("beta could");
     let after = successor(&mut bed, &boss);
     bed.logged(0, "its disk does not answer");
-    assert!(!bed.status_of(0).this.disk_ok);
     disk.set_frozen(false);
     bed.agree_on(&after);
     bed.judge(Some(&after));
