@@ -23,7 +23,7 @@ use tokio::process::{Child, ChildStdout, Command};
 use tracing::{info, warn};
 
 use super::results::Results;
-use super::runner::tree::{Spared, Watched};
+use super::runner::tree::{Spared, SparedGuard, Watched};
 use super::runner::{by_command, gate, printable};
 use crate::clock;
 use crate::config::{Config, FenceConfig};
@@ -99,14 +99,15 @@ async fn carry_out(
     check_age(order)?;
     info!("running {program} to make sure that {} is off", order.target);
     let command = command(unit.then_some(*timeout), program, arguments, order, cluster, node);
-    // Without this, the code that reaps orphans of hooks would take its exit status.
-    let (mut child, _spared) = tokio::select! {
-        started = spared.start(command) => started.map_err(|error| format!("{program}: {error}"))?,
+    let mut group = tokio::select! {
+        started = RunningGroup::start(command, spared.clone()) => {
+            started.map_err(|error| format!("{program}: {error}"))?
+        }
         _ = clock::pause(limit.earliest(latest_start(order)).left_until_either(clock::now())) => {
             return Err(format!("{program} could not be started: its disk does not answer"));
         }
     };
-    let mut group = RunningGroup(child.id().map(|pid| Pid::from_raw(pid.cast_signed())));
+    let child = &mut group.leader;
     let left = limit.left_until_either(clock::now());
     let mut in_unit = None;
     // These are not waited for: a process that the command has left may keep a pipe open.
@@ -114,7 +115,7 @@ async fn carry_out(
     let ended = async {
         // After an error, systemd-run says why, and fails.
         let output = if unit {
-            open_gate(&mut child, order, &mut in_unit).await.ok()
+            open_gate(child, order, &mut in_unit).await.ok()
         } else {
             child.stdout.take()
         };
@@ -123,7 +124,6 @@ async fn carry_out(
     };
     tokio::select! {
         status = ended => {
-            group.0 = None;
             match status {
                 Ok(status) if status.success() => Ok(()),
                 Ok(status) => Err(format!("{program} ended with {status}")),
@@ -132,15 +132,15 @@ async fn carry_out(
         }
         _ = clock::pause(left) => {
             warn!("{program} for {} is killed after {timeout}", order.target);
-            drop(group);
+            group.kill();
             if let Some(process) = in_unit
                 && process.may_live().await
             {
                 // The rest of its unit ends with it. The time limit of the unit has begun later.
                 let _ = kill(Pid::from_raw(process.pid()), Signal::SIGKILL);
             }
-            let _ = child.start_kill();
-            let _ = child.wait().await;
+            let _ = group.leader.start_kill();
+            let _ = group.leader.wait().await;
             Err(format!("{program} did not end within {timeout}"))
         }
     }
@@ -159,15 +159,37 @@ fn latest_start(order: &FenceOrder) -> Moment {
 const START_WITHIN: Span = Span::from_secs(5);
 
 /// The process group of a command that has not ended. It is killed when this is dropped, also if bossd stops.
+/// A unit is not in the group, and has its own time limit.
 /// Processes that have left the group continue: a search through all descendants would also kill those
 /// that a running hook has started.
-struct RunningGroup(Option<Pid>);
+struct RunningGroup {
+    leader: Child,
+    /// Without this, the code that reaps orphans of hooks would take the exit status.
+    _spared: SparedGuard,
+}
+
+impl RunningGroup {
+    /// Starts the command on a thread, because its disk may not answer. That thread makes the guard, so
+    /// the group also ends if nobody waits for the start any more.
+    async fn start(mut command: Command, spared: Spared) -> io::Result<Self> {
+        let started = tokio::task::spawn_blocking(move || {
+            let (leader, _spared) = spared.start_here(&mut command)?;
+            Ok(Self { leader, _spared })
+        });
+        started.await.map_err(io::Error::other)?
+    }
+
+    /// Does nothing once the leader was waited for, because its id may be in use again.
+    fn kill(&self) {
+        if let Some(group) = self.leader.id() {
+            let _ = killpg(Pid::from_raw(group.cast_signed()), Signal::SIGKILL);
+        }
+    }
+}
 
 impl Drop for RunningGroup {
     fn drop(&mut self) {
-        if let Some(group) = self.0 {
-            let _ = killpg(group, Signal::SIGKILL);
-        }
+        self.kill();
     }
 }
 
@@ -253,6 +275,7 @@ fn command(
 mod tests {
     use std::fs::{self, Permissions};
     use std::os::unix::fs::PermissionsExt;
+    use std::task::{Context, Waker};
 
     use super::*;
     use crate::executor::bench::{eventually, write_script};
@@ -328,6 +351,29 @@ mod tests {
             () = eventually(|| child().is_some()) => {}
         }
         eventually(|| child().and_then(Watched::of).is_none()).await;
+    }
+
+    #[test]
+    fn a_fence_command_that_is_given_up_during_its_start_ends_with_its_group() {
+        let mut runtime = tokio::runtime::Builder::new_current_thread();
+        runtime.enable_all().max_blocking_threads(1).build().expect("a runtime").block_on(async {
+            let home = tempfile::tempdir().expect("a directory");
+            let file = home.path().join("child");
+            let child = || fs::read_to_string(&file).ok()?.trim().parse().ok();
+            let script = format!("sleep 60 & echo $! >{}; wait", file.display());
+            let arguments = ["-c".to_owned(), script];
+            let command =
+                command(None, "/bin/sh", &arguments, &order(clock::now()), "web", "alpha");
+            // The only thread is busy, so the start cannot end within the one poll that it gets.
+            let (go, wait) = std::sync::mpsc::channel::<()>();
+            tokio::task::spawn_blocking(move || wait.recv());
+            let mut start = Box::pin(RunningGroup::start(command, Spared::default()));
+            assert!(start.as_mut().poll(&mut Context::from_waker(Waker::noop())).is_pending());
+            drop(go);
+            eventually(|| child().is_some()).await;
+            drop(start);
+            eventually(|| child().and_then(Watched::of).is_none()).await;
+        });
     }
 
     #[test]
