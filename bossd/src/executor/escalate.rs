@@ -15,6 +15,7 @@ use tracing::{error, info};
 
 use super::blocking::run_within;
 use super::followers;
+use super::followers::mounts::Mounts;
 use super::followers::units::Followers;
 use super::network::Network;
 use super::runner::Runner;
@@ -44,6 +45,8 @@ pub(super) struct Emergency {
     pub(super) acted_since_boot: bool,
     /// Ends the tasks of the boss. The demote may not have done that yet.
     pub(super) tasks: TasksOfBoss,
+    /// Unmounts for `stop-units`.
+    pub(super) mounts: Mounts,
 }
 
 /// Runs the escalation and reports [`Outcome::Escalated`].
@@ -52,7 +55,8 @@ pub(super) async fn run(
     spared: Spared,
     outcomes: mpsc::UnboundedSender<Outcome>,
 ) {
-    let Emergency { facts, config, limit, runner, network, acted_since_boot, tasks } = emergency;
+    let Emergency { facts, config, limit, runner, network, acted_since_boot, tasks, mounts } =
+        emergency;
     let epoch = Epoch(facts.epoch.unwrap_or_default());
     let ended = match &config.hooks.on_fence_failure {
         // The alarm was already raised, and nothing else is tried.
@@ -69,7 +73,8 @@ pub(super) async fn run(
             let (target, remembered) =
                 answer.unwrap_or_else(|| (followers::name_by_unit(), Vec::new()));
             let followers = Followers::of(&target, &remembered);
-            let ended = units::end(&target, followers, &facts.transition, limit, &spared).await;
+            let ended =
+                units::end(&target, followers, mounts, &facts.transition, limit, &spared).await;
             tasks.await;
             let survivors = runner.survivors();
             let still_there = [survivors.still_there().await, survivors.outlived_demote()].concat();

@@ -38,6 +38,7 @@ use self::attempts::Attempts;
 use self::sequence::{DemoteLimit, StepLog};
 use super::environment::Environment;
 use super::followers::Target;
+use super::followers::mounts::Mounts;
 use super::network::Network;
 use super::record::demote_times::DemoteTimes;
 use super::record::records::Records;
@@ -109,6 +110,8 @@ pub(super) struct Transitions {
     runner: Rc<Runner>,
     spared: Spared,
     survivors: Survivors,
+    /// The escalation may have left an unmount behind, which the kernel does not list any more.
+    mounts: Mounts,
     target: Option<Rc<Target>>,
     machine: Rc<RefCell<Executor>>,
     records: Records,
@@ -180,6 +183,7 @@ impl Transitions {
             runner: environment.runner.clone(),
             spared: environment.spared.clone(),
             survivors: environment.runner.survivors().clone(),
+            mounts: Mounts::here(),
             target: environment.target.clone(),
             machine,
             records,

@@ -10,6 +10,7 @@ use tracing::warn;
 
 use crate::clock;
 use crate::executor::followers::follow::{Stop, StopStep};
+use crate::executor::followers::mounts::Mounts;
 use crate::executor::followers::systemctl::Systemctl;
 use crate::executor::followers::units::Followers;
 use crate::executor::runner::tree::Spared;
@@ -25,13 +26,14 @@ const TO_TELL: Span = Span::from_millis(50);
 pub(super) async fn end(
     target: &str,
     followers: Followers,
+    mounts: Mounts,
     transition: &str,
     limit: Moment,
     spared: &Spared,
 ) -> Result<String, String> {
     let (of, transition, systemd) =
         (target.to_owned(), transition.to_owned(), Systemctl::new(spared.clone()));
-    let work = move || stop(systemd, &of, followers, &transition, limit);
+    let work = move || stop(systemd, &of, followers, mounts, &transition, limit);
     let ended = tokio::select! {
         ended = tokio::task::spawn_blocking(work) => ended.unwrap_or_else(|why| Err(why.to_string())),
         _ = reached(limit.plus(TO_TELL)) => Err("not finished in time, and the state of the units is \
@@ -48,6 +50,7 @@ fn stop(
     systemd: Systemctl,
     target: &str,
     followers: Followers,
+    mounts: Mounts,
     transition: &str,
     limit: Moment,
 ) -> Result<Vec<String>, String> {
@@ -64,8 +67,8 @@ fn stop(
     let at =
         |moment: Moment| begun + Duration::from_nanos(moment.left_until_either(now).as_nanos());
     let kill_at = at(kill_at(&followers, now, limit));
-    let units =
-        Stop::here(systemd, target, followers, true).at_once(kill_at, at(limit), &report)?;
+    let stop = Stop::here(systemd, target, followers, true).with_mounts(mounts);
+    let units = stop.at_once(kill_at, at(limit), &report)?;
     if units.is_empty() {
         // What the hooks left active is not a unit of the target.
         return Err(format!("no unit follows {target}: nothing could be stopped"));
@@ -117,7 +120,7 @@ mod tests {
             let recorded: Vec<_> = recorded.iter().map(|unit| (*unit).to_owned()).collect();
             let systemd = Systemctl::at(program.to_str().expect("plain"), Spared::default());
             let followers = Followers::of("a-test.target", &recorded);
-            stop(systemd, "a-test.target", followers, "", clock::now().plus(time))
+            stop(systemd, "a-test.target", followers, Mounts::here(), "", clock::now().plus(time))
         };
         let why = end(&["a-test.service", "a-test.service.lasts"], Span::from_secs(1));
         assert!(why.is_err() && !bench.path("killed").exists(), "{why:?}");
@@ -133,7 +136,8 @@ mod tests {
         let begun = clock::now();
         let systemd = Systemctl::at(program.to_str().expect("plain"), Spared::default());
         let (followers, time) = (Followers::of(target, &units), Span::from_secs(24));
-        assert_eq!(stop(systemd, target, followers, "", begun.plus(time)), Ok(units.to_vec()));
+        let ended = stop(systemd, target, followers, Mounts::here(), "", begun.plus(time));
+        assert_eq!(ended, Ok(units.to_vec()));
         assert!(begun.elapsed(clock::now()) < time.part(3), "it has waited for systemd");
     }
 }

@@ -80,6 +80,11 @@ impl<'s> Stop<'s> {
         Self { systemd, processes, mounts, target, followers, urgent, may_be_followed, by_files }
     }
 
+    /// Unmounts with `mounts`, so that its owner can ask for an unmount that outlasts this stop.
+    pub(crate) fn with_mounts(self, mounts: Mounts) -> Self {
+        Self { mounts, ..self }
+    }
+
     /// Ends the units without waiting for systemd, with kills from `kill_at`. Returns the units, or
     /// what is left of them at the `end`.
     pub(crate) fn at_once(

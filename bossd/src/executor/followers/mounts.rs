@@ -38,7 +38,7 @@ impl Mounts {
         Self::of("/proc/1/mountinfo")
     }
 
-    pub(super) fn of(list: impl Into<PathBuf>) -> Self {
+    pub(crate) fn of(list: impl Into<PathBuf>) -> Self {
         Self { list: list.into(), unmounting: Arc::default() }
     }
 
@@ -63,7 +63,7 @@ impl Mounts {
     }
 
     /// Returns whether a thread that [`end`](Self::end) has left behind still unmounts.
-    pub(super) fn is_unmounting(&self) -> bool {
+    pub(crate) fn is_unmounting(&self) -> bool {
         matches!(self.unmounting.try_lock(), Err(TryLockError::WouldBlock))
     }
 }

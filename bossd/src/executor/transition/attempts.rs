@@ -6,6 +6,7 @@ use std::fmt::Write as _;
 use election::Epoch;
 
 use super::sequence::DemoteOutcome;
+use crate::executor::followers::mounts::Mounts;
 use crate::executor::runner::survivors::Survivors;
 
 /// The attempts to demote one epoch.
@@ -32,22 +33,27 @@ impl Attempts {
     }
 }
 
-/// X2: processes that have survived SIGKILL, and fail an attempt.
+/// X2: what is still at work although it was killed or given up, and fails an attempt.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Survived {
     StillThere(Vec<i32>),
     /// These belong to a promote, and have ended during the attempt.
     EndedLate(Vec<i32>),
+    /// An unmount of the escalation still waits for its disk.
+    Unmount,
 }
 
 impl Survived {
-    pub(super) async fn among(survivors: &Survivors) -> Option<Self> {
+    pub(super) async fn among(survivors: &Survivors, mounts: &Mounts) -> Option<Self> {
         let still_there = survivors.still_there().await;
         if !still_there.is_empty() {
             return Some(Self::StillThere(still_there));
         }
         let late = survivors.outlived_demote();
-        (!late.is_empty()).then_some(Self::EndedLate(late))
+        if !late.is_empty() {
+            return Some(Self::EndedLate(late));
+        }
+        mounts.is_unmounting().then_some(Self::Unmount)
     }
 }
 
@@ -66,6 +72,7 @@ pub(super) fn failure(
     text.push_str(match survived {
         Some(Survived::StillThere(_)) => "a process survives",
         Some(Survived::EndedLate(_)) => "a process has ended late",
+        Some(Survived::Unmount) => "an unmount goes on",
         None => "",
     });
     text.push_str(address.unwrap_or_default());

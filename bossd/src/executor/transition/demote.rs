@@ -72,6 +72,7 @@ impl Transitions {
             (self.disks(), self.keepalived.clone(), self.config.clone());
         let (network, mut limit_of_addresses) = (self.network.clone(), limits.clone());
         let (pause, attempts) = (self.pause_before_demote(limit), self.attempts.clone());
+        let mounts = self.mounts.clone();
         let mut tasks = self.tasks_of_boss().end(epoch, &limits);
         spawn_local(async move {
             if pause > Span::ZERO {
@@ -109,7 +110,7 @@ impl Transitions {
             survivors.add_of(&outcome.steps);
             survivors.add_of_promote(&outcome.left);
             tasks.after_hooks().await;
-            let survived = Survived::among(&survivors).await;
+            let survived = Survived::among(&survivors, &mounts).await;
             // In a planned demote, clients can use their connections until here.
             let address = removed(&network, epoch, &mut limit_of_addresses).await.err();
             let success = outcome.all_ok() && survived.is_none() && address.is_none();
@@ -155,6 +156,7 @@ impl Transitions {
             network: self.network.clone(),
             acted_since_boot,
             tasks: self.tasks_of_boss(),
+            mounts: self.mounts.clone(),
         };
         let (spared, outcomes) = (self.spared.clone(), self.outcomes.clone());
         spawn_local(escalate::run(emergency, spared, outcomes));

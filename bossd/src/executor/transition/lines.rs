@@ -105,6 +105,11 @@ pub(super) fn not_demoted(
             "processes of killed hooks have ended late, and may have acted after the demote hooks: \
              {pids:?}"
         ),
+        Some(Survived::Unmount) => error!(
+            boss_transition,
+            message_id = journal::ESCALATION_FAILED,
+            "a file system that stop-units unmounts is still being written: check its disk"
+        ),
         None => {}
     }
     if let Some(why) = address {
@@ -117,6 +122,9 @@ pub(super) fn not_demoted(
     let judged = match address {
         _ if !outcome.all_ok() => "not all hooks succeeded",
         Some(_) => "all hooks succeeded, but virtual addresses may still be set",
+        None if survived == Some(&Survived::Unmount) => {
+            "all hooks succeeded, but an unmount goes on"
+        }
         None => "all hooks succeeded, but an earlier one survived SIGKILL",
     };
     info!(

@@ -4,6 +4,7 @@ use std::io::Write;
 use std::sync::{Arc, Mutex};
 
 use super::*;
+use crate::executor::followers::units::Followers;
 
 /// The log of one test.
 #[derive(Clone, Default)]
@@ -76,4 +77,30 @@ fn a_hook_that_always_hangs_or_gives_up_takes_no_time_from_the_others_in_a_repea
             assert_eq!(queue.bench.lines("log"), ["demote 1"], "{fails}");
         });
     }
+}
+
+/// X2. No hook can see such an unmount: the kernel does not list the file system any more.
+#[test]
+fn no_demote_succeeds_while_an_unmount_of_the_escalation_still_writes() {
+    run(async {
+        let mut queue = Queue::new(Bench::new());
+        // The thread that unmounts hangs at this list, as it would at a slow disk.
+        let list = queue.bench.path("mounts");
+        nix::unistd::mkfifo(&list, nix::sys::stat::Mode::S_IRWXU).expect("writable");
+        let mounts = Mounts::of(&list);
+        queue.transitions.mounts = mounts.clone();
+        queue.permit(3);
+        assert!(matches!(queue.next().await, Some(Outcome::Promoted { success: true, .. })));
+
+        let followers = Followers::of("boss.target", &["srv.mount".to_owned()]);
+        assert!(!mounts.end(&followers, std::time::Instant::now()));
+        eventually(|| mounts.is_unmounting()).await;
+        queue.demote(3, LONG, false);
+        assert!(matches!(queue.next().await, Some(Outcome::Demoted { success: false })));
+
+        std::fs::write(&list, "").expect("the thread reads it");
+        eventually(|| !mounts.is_unmounting()).await;
+        queue.demote(3, LONG, false);
+        assert!(matches!(queue.next().await, Some(Outcome::Demoted { success: true })));
+    });
 }
