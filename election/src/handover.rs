@@ -189,7 +189,7 @@ impl Node {
     }
 
     /// Ends the handover of an ill node because no healthy one is left. This node renews (R2) when it
-    /// can be boss.
+    /// can be boss, or for the roles.
     fn lead_without_boss(&mut self) {
         self.note(Note::HandoverFailed { to: None });
         if let Mode::Leader(leader) = &mut self.standing {

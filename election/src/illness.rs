@@ -115,6 +115,16 @@ impl Node {
         }
     }
 
+    /// R2: returns whether only this leader can keep the roles going, because the checks of all nodes fail and
+    /// there is no boss. It gives no permits while it has released (G4).
+    pub(crate) fn leads_for_roles(&self, now: Moment) -> bool {
+        let state = &self.hard.state;
+        state.has_roles()
+            && state.policy.when_all_fail == WhenAllFail::Release
+            && self.cannot_be_boss(now) == Some(Ineligible::Ill)
+            && self.healthy_successor(now).is_none()
+    }
+
     /// Returns the node that takes over from a boss that has demoted for its health. `chosen` may have
     /// fallen ill meanwhile. Then a node that can still be boss itself hands over only to a better one.
     pub(crate) fn successor_of_ill(&self, chosen: Option<&NodeId>, now: Moment) -> Option<NodeId> {

@@ -24,6 +24,8 @@ pub(crate) struct OwnRole {
     pub takes_part: bool,
     /// The host is about to sleep.
     pub rests: bool,
+    /// The executor stands still, so it would not begin a role.
+    pub is_stalled: bool,
     /// The executor has died, so it will not report the end of the role.
     pub is_orphaned: bool,
     pub replies: Replies,
@@ -112,6 +114,12 @@ impl Node {
         self.advance(now);
     }
 
+    /// Handles that the executor stands still, or answers again. Meanwhile this node is not there (G1).
+    pub fn handle_executor_stalled(&mut self, now: Moment, is_stalled: bool) {
+        self.role.is_stalled = is_stalled;
+        self.advance(now);
+    }
+
     /// Returns whether something of a role is active, or may be.
     pub fn is_in_role(&self) -> bool {
         self.role.active.is_some()
@@ -124,7 +132,7 @@ impl Node {
 
     /// Returns what a reply to a heartbeat says about the role.
     pub(crate) fn role_facts(&self, now: Moment) -> Option<RoleFacts> {
-        if self.hangs_in_role(now) {
+        if !self.can_act_in_role(now) {
             return None;
         }
         let active = self.role.active.map(|active| active.epoch);
@@ -132,9 +140,16 @@ impl Node {
         tells.then_some(RoleFacts { active })
     }
 
-    /// G1: returns whether the last role has not ended in time, for example because a process has
+    /// G1: returns whether this node would act in a role that it is given. Otherwise it would keep the place
+    /// from the others. A role begins only with an entry on the disk, but it goes on without a write.
+    pub(crate) fn can_act_in_role(&self, now: Moment) -> bool {
+        let has_disk = self.is_in_role() || self.disk_works(now);
+        has_disk && !self.role.is_stalled && !self.hangs_in_role(now)
+    }
+
+    /// Returns whether the last role has not ended in time, for example because a process has
     /// survived SIGKILL. Until it has, this node cannot act in any role.
-    pub(crate) fn hangs_in_role(&self, now: Moment) -> bool {
+    fn hangs_in_role(&self, now: Moment) -> bool {
         let since = self.role.ends_since;
         since.is_some_and(|since| since.plus(self.role_wait()).over_when_both(now))
     }

@@ -87,7 +87,7 @@ impl Node {
             && quiet
             && self.is_committed()
             && self.hard.state.paused.is_none()
-            && self.cannot_be_boss(now).is_none()
+            && (self.cannot_be_boss(now).is_none() || self.leads_for_roles(now))
             && !self.is_in_the_way(leader, now);
         let refreshes = refreshes && !self.sabotage.is(Mutant::R1NeverRefreshes);
         let renews = renews && !self.sabotage.is(Mutant::R2NeverRenews);

@@ -153,7 +153,7 @@ impl Node {
         let wait = self.role_wait();
         let is_there = |name: &NodeId| {
             if *name == self.me {
-                return self.role.takes_part && !self.leaving && !self.hangs_in_role(now);
+                return self.role.takes_part && !self.leaving && self.can_act_in_role(now);
             }
             let told = self.told_role(name);
             !self.stopped.contains(name) && told.is_some_and(|told| told.at.elapsed(now) < wait)

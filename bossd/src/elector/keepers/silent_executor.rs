@@ -95,12 +95,14 @@ impl Driver {
             if is_silent {
                 error!(
                     message_id = journal::EXECUTOR_HANGS,
-                    "the executor has sent nothing for {SILENCE}: this node cannot become boss"
+                    "the executor has sent nothing for {SILENCE}: this node cannot become boss, and gets \
+                     no role"
                 );
             } else if !self.background.executor_gone {
                 info!("the executor answers again");
             }
             let _ = self.node.handle_command(now, 0, Command::SetReady(ready.is_ok()));
+            self.node.handle_executor_stalled(now, is_silent);
             self.pictured = None;
         }
         let is_over = is_silent && self.executor_watch.is_harmless(now);

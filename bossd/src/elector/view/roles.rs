@@ -7,6 +7,7 @@ use control::model::{Alarm, Kind, Level, Member, Role, Status};
 use election::{Moment, RoleRule, Span, Timing, sizes};
 
 use super::versions::FIRST;
+use super::votes::CANNOT_WRITE;
 
 /// Returns the roles with the members that have them. While the cluster `is_paused`, no leader takes a
 /// role from a member that is lost, although its right ends.
@@ -48,9 +49,16 @@ pub(super) fn obstacle(member: &Member) -> Option<String> {
         Some("it is not connected".to_owned())
     } else if member.version.as_deref() == Some(FIRST) {
         Some("its bossd is too old for roles: upgrade it".to_owned())
+    } else if cannot_take_role(member) {
+        Some(CANNOT_WRITE.to_owned())
     } else {
         None
     }
+}
+
+/// G1: returns whether a member has no role, and its disk would refuse one.
+pub(super) fn cannot_take_role(member: &Member) -> bool {
+    member.role.is_none() && member.vote_lost.as_deref() == Some(CANNOT_WRITE)
 }
 
 /// G4: returns whether nobody extends the right of a member to its role. This is known only of the node
@@ -75,7 +83,8 @@ pub(super) fn waits_for(status: &Status) -> String {
         (!status.members.iter().any(can_be_boss)).then(|| text.to_owned())
     };
     ending.or_else(all_drained).unwrap_or_else(|| {
-        "the leader has not shared out the roles yet, or bossd is too old for them on some members"
+        "the leader has not shared out the roles yet, or bossd on some members is too old for them or \
+         does not respond"
             .to_owned()
     })
 }
@@ -147,6 +156,16 @@ mod tests {
         status.members[0].connected = false;
         assert_eq!(shown(&rules, &status.members, true)[0].has, 0);
         assert_eq!(shown(&rules, &status.members, false)[0].has, 1, "the leader may reach it");
+    }
+
+    #[test]
+    fn a_member_whose_disk_is_full_counts_only_while_it_has_a_role() {
+        let mut members = golden().members;
+        members[1].vote_lost = Some(CANNOT_WRITE.to_owned());
+        assert_eq!((obstacle(&members[1]), count_there(&members)), (None, 2));
+        members[1].role = None;
+        assert_eq!(obstacle(&members[1]).as_deref(), Some(CANNOT_WRITE));
+        assert_eq!(count_there(&members), 1);
     }
 
     #[test]

@@ -5,7 +5,7 @@
 use control::model::Level::{self, Degraded};
 use control::model::{Kind, Member, Status};
 
-use crate::elector::view::roles::is_without_leader;
+use crate::elector::view::roles::{cannot_take_role, is_without_leader};
 
 /// Reports that the role which the status shows for this node is only the last one that it was given.
 pub(super) fn without_leader(status: &Status) -> Option<(Level, String)> {
@@ -28,8 +28,10 @@ pub(super) fn too_many(status: &Status, found: &mut Vec<(Level, String)>) {
         if count > role.wanted {
             let (name, left) = (&role.name, role.wanted);
             let plural = if count == 1 { "" } else { "s" };
-            let is_away =
-                |it: &&Member| it.kind != Kind::Witness && (!it.connected || it.drained.is_some());
+            let is_away = |it: &&Member| {
+                it.kind != Kind::Witness
+                    && (!it.connected || it.drained.is_some() || cannot_take_role(it))
+            };
             let away = status.members.iter().filter(is_away).count();
             let remedy = if away >= (count - left) as usize {
                 "bring back the members that are drained or lost"

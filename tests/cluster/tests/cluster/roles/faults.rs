@@ -228,3 +228,27 @@ fn the_stand_in_kills_a_role_hook_that_still_runs_before_it_tells_the_end_of_the
     assert_eq!(next, "none");
     until("the call that stops the daemon", || wrote(&bed, first, "found").pop());
 }
+
+#[test]
+fn a_server_whose_executor_stands_still_leaves_its_place_to_the_next_one() {
+    let mut plan = with_script(three(), "50-role", TELLS);
+    plan.election = format!("{}\n{GREEN}", plan.election);
+    let mut bed = Bed::start(&plan);
+    let first = green(&mut bed, None);
+    // It is the next one in the order of joining.
+    let frozen = usize::from(first == 0);
+    let (last, name) = (3 - first - frozen, bed.node(first).name.clone());
+    let boss = bed.make_boss(last);
+    let executor = bed.node(frozen).executor().expect("it runs");
+    kill(executor, Signal::SIGSTOP).expect("ours");
+    drain(&bed, last, &name).expect("two others are there");
+    told(&bed, last, "green");
+
+    kill(executor, Signal::SIGCONT).expect("ours");
+    until("a drain of the boss", || drain(&bed, last, &boss.name).ok());
+    told(&bed, frozen, "green");
+    let begun = wrote(&bed, frozen, "roles").iter().filter(|role| *role == "green").count();
+    assert_eq!(begun, 1, "it has also begun the role that was over");
+    let next = bed.boss_after(&boss);
+    bed.judge(Some(&next));
+}
