@@ -109,6 +109,9 @@ impl Node {
             let why = format!("{me} is a witness, which never becomes boss. Use a voter");
             return refused(why);
         }
+        if self.counts() && self.durable.state.members.iter().map(|(name, _)| name).eq([me]) {
+            return refused(format!("{me} is the only member already, so nothing was done"));
+        }
         if !self.sabotage.is(Mutant::M7FoundsBesideOthers) {
             if matches!(self.standing, Mode::Leader(_)) {
                 return refused(format!(

@@ -256,7 +256,7 @@ impl Connection {
                 Ok(preview) => Ok(serde_json::to_value(PreviewReply { preview }).expect("JSON")),
                 Err(refusal) => Err(refusal.into()),
             }),
-            Asked::FoundAnew(asked) => self.found_anew(&asked).await,
+            Asked::FoundAnew(asked) => self.found_anew(&asked, silent).await,
             Asked::CreateToken(asked) => Ok(self.create_token(asked).await),
             Asked::Tokens => Ok(Ok(self.tokens())),
             Asked::RevokeToken(node) => Ok(self.revoke_token(node).await),

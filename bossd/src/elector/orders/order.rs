@@ -283,8 +283,24 @@ pub(super) fn done(command: &Command, before: &Snapshot) -> Done {
     Done { text, undo, epoch }
 }
 
-/// M7: the record in a store and one old server are a majority of the old cluster.
+/// M7: says what this node waits for, and what could let old servers found a cluster of their own.
 fn founded_anew(before: &Snapshot) -> String {
+    let Snapshot { me, state, .. } = before;
+    let is_drained = state.members.find(me).is_some_and(|own| own.drained.is_some());
+    let when = match (is_drained, state.paused.is_some()) {
+        (false, false) => "when a fence window is over".to_owned(),
+        (false, true) => "after `bossctl resume`".to_owned(),
+        (true, false) => format!("after `bossctl undrain {me}`"),
+        (true, true) => format!("after `bossctl undrain {me}` and `bossctl resume`"),
+    };
+    // M8: voters without a state wait only for voters.
+    let unknown = if state.members.has_vote(me) {
+        ""
+    } else {
+        " It had no vote, so the old voters would not wait for it even with empty disks: prepare them \
+         as force-new-cluster in bossctl(8) says before they start."
+    };
+    // The record in a store and one old server are a majority of the old cluster.
     let record = before.state.members.store().map(|(tie, _)| {
         format!(
             " If the record of {tie} exists or comes back, delete it before an old server starts: \
@@ -292,9 +308,8 @@ fn founded_anew(before: &Snapshot) -> String {
         )
     });
     format!(
-        "{} is the only member of the cluster now, and becomes boss when a fence window is over.{} \
-         To add the others again, see MEMBERS AND ADDRESSES in bossd(8)",
-        before.me,
+        "{me} is the only member of the cluster now, and becomes boss {when}.{unknown}{} To add the \
+         others again, see MEMBERS AND ADDRESSES in bossd(8)",
         record.unwrap_or_default()
     )
 }

@@ -1,9 +1,11 @@
 //! Tests that each answer reaches the command that it belongs to.
 
+use std::sync::Arc;
+
 use control::interface::{MAX_FOR_S, MAX_REASON};
 use election::{
-    ClusterId, Criterion, Incarnation, Policy, Profile, RoleName, RoleRule, Settings, Share,
-    Timing, WhenAllFail,
+    ClusterId, Command, Criterion, Drained, Incarnation, Kind, Member, Paused, Policy, Profile,
+    RoleName, RoleRule, Settings, Share, Term, Timing, WhenAllFail,
 };
 
 use super::order::{KINDS, kind_of};
@@ -166,4 +168,22 @@ fn a_refusal_keeps_its_kind_over_the_wire() {
         assert_eq!(kind_of(u8::try_from(number).expect("few")), kind);
     }
     assert_eq!(kind_of(200), RefusalKind::Refused);
+}
+
+#[test]
+fn the_answer_to_a_new_cluster_names_what_the_operator_still_has_to_do() {
+    let mut before = crate::elector::view::explain::tests::snapshot();
+    let answer = |before: &_| order::done(&Command::FoundAnew { least: Term(1) }, before).text;
+    let plain = answer(&before);
+    assert!(plain.contains("when a fence window is over. To add"), "{plain}");
+
+    let state = Arc::make_mut(&mut before.state);
+    state.paused = Some(Paused { until: None, reason: String::new() });
+    let own = state.members.find(&before.me).expect("a member").clone();
+    let drained = Some(Drained { until: None, reason: String::new() });
+    let own = Member { drained, kind: Kind::Observer, ..own };
+    state.members = state.members.with(&before.me, Some(own)).expect("a valid list");
+    let told = answer(&before);
+    assert!(told.contains("after `bossctl undrain beta` and `bossctl resume`."), "{told}");
+    assert!(told.contains("It had no vote"), "{told}");
 }

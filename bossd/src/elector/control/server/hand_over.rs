@@ -1,11 +1,16 @@
 //! Sends changes and previews to the election thread, and waits for the answer up to a time limit.
 //! Each change is logged with its caller.
 
+use std::io;
+use std::os::fd::AsFd;
+
 use control::interface::{Apply, Done, ForceNewCluster, Refusal, RefusalKind, ReloadReply};
 use control::preview::Preview;
 use control::varlink::Fault;
 use election::{CommandError, NodeId};
 use serde_json::Value;
+use tokio::io::Interest;
+use tokio::io::unix::AsyncFd;
 use tokio::sync::{mpsc, oneshot};
 
 use super::{Connection, ConnectionEnd, within};
@@ -86,10 +91,12 @@ impl Connection {
         Ok(done)
     }
 
-    /// Founds the cluster anew, if the operator has typed its name.
+    /// Founds the cluster anew, if the operator has typed its name. The search for a record in a store takes
+    /// seconds, in which the operator can interrupt it. A `oneway` call is not waited for.
     pub(super) async fn found_anew(
         &self,
         asked: &ForceNewCluster,
+        oneway: bool,
     ) -> Result<Result<Value, Fault>, ConnectionEnd> {
         let picture = self.shared.pictures.borrow().clone();
         let cluster = picture.background.cluster();
@@ -98,8 +105,26 @@ impl Connection {
                 format!("this is cluster {cluster}, not {}: nothing was done", asked.cluster);
             return Ok(Err(Refusal::new(RefusalKind::Refused, text).into()));
         }
-        let command = ClusterCommand::FoundAnew;
-        self.change(command.clone(), &command.to_string()).await
+        let name = ClusterCommand::FoundAnew.to_string();
+        tokio::select! {
+            biased;
+            // The election thread skips a command whose answer nobody waits for.
+            Ok(()) = self.hung_up(), if !oneway => {
+                tracing::info!("{name} asked for by {}: given up, unless it has begun", self.caller);
+                Err(ConnectionEnd::Closed)
+            }
+            reply = self.change(ClusterCommand::FoundAnew, &name) => reply,
+        }
+    }
+
+    /// Waits until the client has closed both directions. One that has only stopped writing waits for its
+    /// reply.
+    #[expect(deprecated, reason = "its successor is unsafe, and an OwnedFd keeps its descriptor")]
+    async fn hung_up(&self) -> io::Result<()> {
+        // The kernel reports a hang-up for each interest, and no client sends priority data.
+        let socket = self.stream.as_fd().try_clone_to_owned()?;
+        let socket = AsyncFd::with_interest(socket, Interest::PRIORITY)?;
+        socket.ready(Interest::PRIORITY).await.map(drop)
     }
 
     /// Asks the election thread for a preview.

@@ -83,3 +83,32 @@ fn a_connection_above_the_limit_is_refused_until_another_one_closes() {
         std::thread::yield_now();
     }
 }
+
+#[test]
+fn a_new_cluster_is_given_up_only_if_its_client_hangs_up() {
+    let limits = ControlLimits { command: Span::from_secs(600), ..ControlLimits::default() };
+    let mut bed = Bed::new(owner(), limits);
+    let (sender, requests) = std::sync::mpsc::channel();
+    bed.elect(move |request| sender.send(request).expect("awaited"));
+    let cluster = picture(1).background.cluster().to_owned();
+    let ask = |oneway| {
+        let call = Call::new(control::interface::FORCE_NEW_CLUSTER, json!({ "cluster": cluster }));
+        let mut client = bed.raw();
+        let bytes = encode(&Call { oneway, ..call }, MAX_MESSAGE).expect("short");
+        client.write_all(&bytes).expect("written");
+        (client, requests.recv_timeout(PATIENCE).expect("it is passed on").reply)
+    };
+    let [(mut half_closed, to_half_closed), (oneway, to_oneway), (gone, to_gone)] =
+        [false, true, false].map(ask);
+    half_closed.shutdown(std::net::Shutdown::Write).expect("a socket");
+    drop((oneway, gone));
+
+    let deadline = now().plus(Span::from_secs(20));
+    while !to_gone.is_closed() {
+        assert!(!deadline.over_when_both(now()), "the command still waits");
+        std::thread::yield_now();
+    }
+    to_oneway.send(Ok(Done::default())).expect("it is carried out");
+    to_half_closed.send(Ok(Done::default())).expect("it is carried out");
+    assert!(replies(&mut half_closed, 1)[0].error.is_none());
+}
