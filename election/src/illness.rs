@@ -115,11 +115,14 @@ impl Node {
         }
     }
 
-    /// R2: returns whether only this leader can keep the roles going, because the checks of all nodes fail and
-    /// there is no boss. It gives no permits while it has released (G4).
+    /// R2: returns whether only this leader can keep the roles going, because its checks fail and no
+    /// healthy node could take over. It gives no permits while it has released (G4).
     pub(crate) fn leads_for_roles(&self, now: Moment) -> bool {
+        let Mode::Leader(leader) = &self.standing else { return false };
         let state = &self.hard.state;
         state.has_roles()
+            // A successor may be silent because it writes its vote. A new term would void the handover (V4).
+            && leader.seek_after.over_when_both(now)
             && state.policy.when_all_fail == WhenAllFail::Release
             && self.cannot_be_boss(now) == Some(Ineligible::Ill)
             && self.healthy_successor(now).is_none()

@@ -2,6 +2,7 @@
 //! server that it does not hear, and that one cannot win while the promise in the record is renewed.
 
 use crate::boss::Phase;
+use crate::cluster_state::Cause;
 use crate::command::{Command, CommandError};
 use crate::eligibility::Ineligible;
 use crate::id::{NodeId, Version};
@@ -28,7 +29,7 @@ impl Node {
     /// record, so it would win the next election before the other server.
     pub(crate) fn give_way_after_lease(&mut self, now: Moment) {
         let Mode::Leader(leader) = &self.standing else { return };
-        if leader.released && self.server_with_turn(leader, now).is_some() {
+        if self.has_demoted(leader) && self.server_with_turn(leader, now).is_some() {
             self.begin_wait(now);
         }
     }
@@ -39,6 +40,11 @@ impl Node {
             let heard = leader.progress.get(other).and_then(|it| it.heard);
             heard.unwrap_or(leader.elected_at).elapsed(now) >= self.hard.state.timing.lease
         })
+    }
+
+    /// A leader that has renewed (R2) had released before.
+    fn has_demoted(&self, leader: &Leader) -> bool {
+        leader.released || (leader.cause == Cause::Renewed && self.phase == Phase::Waiting)
     }
 
     fn begin_wait(&mut self, now: Moment) {
@@ -120,7 +126,8 @@ impl Node {
             || self.unhealthy(&self.me, now) == Some(Ineligible::Ill);
         let was_heard = leader.progress.get(other).is_some_and(|it| it.heard.is_some());
         // If it has won alone, the other server has just had its chance.
-        let is_first = leader.released || was_heard || self.sabotage.is(Mutant::N11GivesWayAtOnce);
+        let is_first =
+            self.has_demoted(leader) || was_heard || self.sabotage.is(Mutant::N11GivesWayAtOnce);
         let turn = self.hard.state.timing.record_promise().times(PROMISES_IN_A_TURN);
         let is_again = leader.elected_at.plus(turn).over_when_both(now)
             && self.cannot_be_boss(now).is_some()
