@@ -36,6 +36,7 @@ use crate::executor::runner::choice::host_has_systemd;
 use crate::hooks::directory::Hook;
 use crate::hooks::target::{SUFFIX, hook, is_target};
 use crate::journal;
+use crate::own_program::own_path;
 pub(super) use look::{TargetWatch, UnitProblems};
 
 /// The target of this instance, and what is known about its units.
@@ -84,11 +85,10 @@ impl Target {
         } else {
             fs::read_to_string(&record).ok().filter(|name| is_target(name))?
         };
-        let program = std::env::current_exe().ok()?;
         let record = Record::of_followers(&config.node.run_directory);
         Some(Self {
             name,
-            program,
+            program: own_path().to_owned(),
             members: RefCell::new(None),
             started: Cell::new(None),
             is_linked: Cell::new(None),

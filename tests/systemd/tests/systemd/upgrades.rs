@@ -3,6 +3,8 @@
 use harness::{Acting, until};
 use systemd::{Machine, Site};
 
+use crate::busy_systemd::HOST;
+use crate::phases::have_time;
 use crate::{possible, started};
 
 #[test]
@@ -41,6 +43,24 @@ fn an_upgrade_leaves_the_running_boss_alone_and_the_cluster_is_rolled_as_it_says
     }
     assert_ne!(pid(&site), before);
     site.judge(Some(&boss));
+}
+
+/// The clean-up of the unit comes later, and only when systemd has time for it.
+#[test]
+fn after_an_upgrade_the_stand_in_of_the_running_version_still_stops_the_units() {
+    let Some((tree, packages)) = possible() else { return };
+    let mut site = Site::configured_some(&tree, &packages, 1);
+    let machine = site.machine(0);
+    have_time(machine, "lan");
+    machine.done(HOST);
+    site.start(0);
+    site.boss();
+    let machine = site.machine(0);
+    machine.done(UPGRADE);
+    machine.done("systemctl kill --kill-who=main --signal=KILL bossd");
+    machine.logged("demoted epoch");
+    let journal = machine.journal();
+    assert!(!journal.contains("not all hooks succeeded"), "{journal}");
 }
 
 #[test]
