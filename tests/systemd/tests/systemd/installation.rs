@@ -87,6 +87,11 @@ fn the_package_stays_while_the_job_may_be_active() {
     let refused = machine.run("dpkg --purge boss 2>&1");
     assert!(!refused.success, "{}", refused.text);
     assert!(refused.text.contains("'bossd --clean-up --by-hand'"), "{}", refused.text);
+    assert!(refused.text.contains("'systemctl start bossd.service'"), "{}", refused.text);
+    let without_systemd =
+        "unshare --mount sh -c 'mount -t tmpfs none /run/systemd; dpkg -P boss' 2>&1";
+    let refused = machine.run(without_systemd);
+    assert!(refused.text.contains("the package stays"), "{}", refused.text);
     // The same for an instance with another run directory.
     machine.done(
         "mkdir /etc/boss@web /run/web && cp /run/boss/acting /run/web/
@@ -95,7 +100,11 @@ fn the_package_stays_while_the_job_may_be_active() {
     );
     let refused = machine.run("dpkg --purge boss 2>&1");
     assert!(refused.text.contains("'bossd --clean-up --instance web'"), "{}", refused.text);
-    machine.done("rm -r /etc/boss@web && dpkg --purge boss");
+    // A state directory that is a mount point can only be emptied.
+    machine.done(
+        "rm -r /etc/boss@web && mount --bind /var/lib/boss /var/lib/boss && dpkg --purge boss &&
+         test -z \"$(ls -A /var/lib/boss)\" && ! getent passwd boss",
+    );
 }
 
 /// Checks the installation with systemd and dpkg.
