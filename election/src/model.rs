@@ -322,16 +322,8 @@ impl Progress {
 
 impl OwnRole {
     fn shift(&mut self, passed: Passed) {
-        let Self {
-            takes_part: _,
-            rests: _,
-            is_stalled: _,
-            is_orphaned: _,
-            replies,
-            right,
-            active,
-            ends_since,
-        } = self;
+        let Self { takes_part: _, rests: _, executor: _, replies, right, active, ends_since } =
+            self;
         let Replies { term: _, sent } = replies;
         for (_, at) in sent {
             earlier(at, passed);

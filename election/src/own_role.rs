@@ -24,15 +24,23 @@ pub(crate) struct OwnRole {
     pub takes_part: bool,
     /// The host is about to sleep.
     pub rests: bool,
-    /// The executor stands still, so it would not begin a role.
-    pub is_stalled: bool,
-    /// The executor has died, so it will not report the end of the role.
-    pub is_orphaned: bool,
+    pub executor: RoleExecutor,
     pub replies: Replies,
     pub right: Option<RoleRight>,
     pub active: Option<ActiveRole>,
     /// Since when the executor has to end the last role.
     pub ends_since: Option<Moment>,
+}
+
+/// What is known of the executor that carries out the role.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+pub(crate) enum RoleExecutor {
+    #[default]
+    Answers,
+    /// It stands still, so it would not begin a role.
+    Stalled,
+    /// It has died, so it will not report the end of the role.
+    Dead,
 }
 
 /// When this node has sent its replies to the heartbeats of one term.
@@ -63,7 +71,7 @@ pub(crate) struct ActiveRole {
 impl OwnRole {
     /// Returns whether nothing of a role keeps this node from ending.
     pub(crate) fn may_leave(&self) -> bool {
-        self.active.is_none() || self.is_orphaned
+        self.active.is_none() || self.executor == RoleExecutor::Dead
     }
 
     /// Extends the right, which never becomes shorter. A longer D counts only with the end that it came with.
@@ -102,7 +110,7 @@ impl Node {
     /// Handles the end of the executor. The role counts as active, but this node does not wait for its
     /// end any more before it leaves. The others wait for T.
     pub fn handle_role_orphaned(&mut self, now: Moment) {
-        self.role.is_orphaned = true;
+        self.role.executor = RoleExecutor::Dead;
         self.advance(now);
     }
 
@@ -116,7 +124,10 @@ impl Node {
 
     /// Handles that the executor stands still, or answers again. Meanwhile this node is not there (G1).
     pub fn handle_executor_stalled(&mut self, now: Moment, is_stalled: bool) {
-        self.role.is_stalled = is_stalled;
+        if self.role.executor != RoleExecutor::Dead {
+            self.role.executor =
+                if is_stalled { RoleExecutor::Stalled } else { RoleExecutor::Answers };
+        }
         self.advance(now);
     }
 
@@ -144,7 +155,7 @@ impl Node {
     /// from the others. A role begins only with an entry on the disk, but it goes on without a write.
     pub(crate) fn can_act_in_role(&self, now: Moment) -> bool {
         let has_disk = self.is_in_role() || self.disk_works(now);
-        has_disk && !self.role.is_stalled && !self.hangs_in_role(now)
+        has_disk && self.role.executor != RoleExecutor::Stalled && !self.hangs_in_role(now)
     }
 
     /// Returns whether the last role has not ended in time, for example because a process has
@@ -232,7 +243,7 @@ impl Node {
 
     /// Returns this node's entry and its right to act in it now.
     fn live_right(&self, now: Moment) -> Option<(&GivenRole, RoleRight)> {
-        let may = !self.leaving && !self.role.rests && !self.role.is_orphaned;
+        let may = !self.leaving && !self.role.rests && self.role.executor != RoleExecutor::Dead;
         let right = self.role.right.filter(|right| may && !right.until.over_when_either(now))?;
         let entry = self.own_entry().filter(|entry| entry.epoch == right.epoch)?;
         let is_own = self.sabotage.is(Mutant::G4EndsWithOwnFence);
