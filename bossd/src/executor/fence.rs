@@ -173,8 +173,8 @@ impl RunningGroup {
     /// the group also ends if nobody waits for the start any more.
     async fn start(mut command: Command, spared: Spared) -> io::Result<Self> {
         let started = tokio::task::spawn_blocking(move || {
-            let (leader, _spared) = spared.start_here(&mut command)?;
-            Ok(Self { leader, _spared })
+            let (leader, guard) = spared.start_here(&mut command)?;
+            Ok(Self { leader, _spared: guard })
         });
         started.await.map_err(io::Error::other)?
     }
