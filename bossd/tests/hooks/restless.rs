@@ -37,20 +37,28 @@ fn runs(bench: &Bench) -> bool {
     File::open(bench.path("lock")).unwrap().try_lock().is_err()
 }
 
+/// The command `through` leaves only one sign of its origin.
+async fn ends_with_the_demote(through: &str) {
+    for round in 0..ROUNDS {
+        let bench = starts_it(Bench::new(), through, "");
+        assert_eq!(bench.promote(LONG).await.result, PromoteResult::Ok);
+        assert!(runs(&bench));
+        let demoted = bench.demote(LONG, round % 2 == 0).await;
+        assert!(demoted.all_ok());
+        ends(&bench, &demoted.left, round).await;
+    }
+}
+
 #[test]
-fn it_ends_with_the_demote() {
-    alone_in("restless", "it_ends_with_the_demote", async {
-        // Each way leaves only one sign of its origin.
-        let ways = ["env -i", "prlimit --locks=unlimited"];
-        for round in 0..2 * ROUNDS {
-            let bench = starts_it(Bench::new(), ways[round / ROUNDS], "");
-            assert_eq!(bench.promote(LONG).await.result, PromoteResult::Ok);
-            assert!(runs(&bench));
-            let demoted = bench.demote(LONG, round % 2 == 0).await;
-            assert!(demoted.all_ok());
-            ends(&bench, &demoted.left, round).await;
-        }
-    });
+fn it_ends_with_the_demote_without_its_environment() {
+    let name = "it_ends_with_the_demote_without_its_environment";
+    alone_in("restless", name, ends_with_the_demote("env -i"));
+}
+
+#[test]
+fn it_ends_with_the_demote_without_its_limit() {
+    let name = "it_ends_with_the_demote_without_its_limit";
+    alone_in("restless", name, ends_with_the_demote("prlimit --locks=unlimited"));
 }
 
 #[test]

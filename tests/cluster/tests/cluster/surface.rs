@@ -7,6 +7,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use bossctl::playground::cluster;
 use control::explanation::{About, Explanation};
 use control::history::History;
 use control::hooks::{Hooks, Plan};
@@ -18,6 +19,11 @@ use serde_json::Value;
 
 use crate::steps::all_say;
 use crate::{three, with_script};
+
+/// These tests run beside the checks of real stores, which must not cost a boss its lease.
+fn patient() -> cluster::Plan {
+    cluster::Plan { timing: "profile = \"vm\"".to_owned(), ..three() }
+}
 
 fn explanation(bed: &Bed, asked: usize, node: Option<&str>) -> Explanation {
     let document = bed.client(asked).explanation(node).expect("explained");
@@ -70,7 +76,7 @@ fn a_boss_and_its_followers_are_explained_and_a_takeover_is_in_the_history_with_
 
 #[test]
 fn hooks_are_listed_as_the_executor_finds_them_and_planned_without_being_run() {
-    let mut bed = Bed::start(&with_script(three(), "50-job", "#!/bin/sh\nexit 0\n"));
+    let mut bed = Bed::start(&with_script(patient(), "50-job", "#!/bin/sh\nexit 0\n"));
     let boss = bed.boss();
     bed.agree_on(&boss);
     let list = |bed: &Bed| -> Hooks {
@@ -102,7 +108,7 @@ fn hooks_are_listed_as_the_executor_finds_them_and_planned_without_being_run() {
 
 #[test]
 fn wait_and_assert_answer_scripts() {
-    let mut bed = Bed::start(&three());
+    let mut bed = Bed::start(&patient());
     let boss = bed.boss();
     bed.agree_on(&boss);
     let run = |index: usize, args: &[&str]| {
@@ -163,7 +169,7 @@ fn master(file: &Path) -> Option<u64> {
 
 #[test]
 fn a_script_with_the_lines_of_the_page_goes_on_where_the_boss_is_and_nowhere_else() {
-    let mut bed = Bed::start(&three());
+    let mut bed = Bed::start(&patient());
     let boss = bed.boss();
     bed.agree_on(&boss);
     let files: Vec<PathBuf> = (0..3).map(|index| state_json(&bed, index)).collect();
