@@ -23,6 +23,12 @@ pub(crate) fn quick(names: &[&str]) -> Plan {
     Plan { timing, ..harness::plan(names) }
 }
 
+/// Plans three voters whose boss keeps its lease beside tests that take much processor time, such as the
+/// checks of real stores.
+pub(crate) fn patient() -> Plan {
+    Plan { timing: "profile = \"vm\"".to_owned(), ..crate::three() }
+}
+
 /// Gives the plan a fence window in which a busy machine can start several processes.
 pub(crate) fn with_long_window(plan: Plan) -> Plan {
     Plan { timing: "profile = \"lan\"\nfence-window = \"3s\"".to_owned(), ..plan }

@@ -6,13 +6,13 @@ use std::io::{Read, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::PathBuf;
 
-use bossctl::playground::cluster::Plan;
 use harness::{Bed, acting, boot_ns, until};
 use nix::libc::O_NONBLOCK;
 use nix::sys::signal::{Signal, kill};
 use nix::sys::stat::Mode;
 use nix::unistd::mkfifo;
 
+use crate::steps::patient;
 use crate::three;
 
 /// The pipe that a node uses as its log.
@@ -80,14 +80,9 @@ fn pipes(bed: &Bed) -> Vec<Pipe> {
     (0..bed.size()).map(|index| Pipe::make(bed.node(index).log())).collect()
 }
 
-/// These tests run beside the checks of real stores, which must not cost a boss its lease.
-fn patient_bed() -> Bed {
-    Bed::prepare(&Plan { timing: "profile = \"vm\"".to_owned(), ..three() })
-}
-
 #[test]
 fn a_boss_that_loses_its_lease_while_its_log_is_stuck_demotes_in_time_and_logs_it_later() {
-    let mut bed = patient_bed();
+    let mut bed = Bed::prepare(&patient());
     let mut pipes = pipes(&bed);
     bed.start_all().expect("started");
     let first = bed.boss();
@@ -105,7 +100,7 @@ fn a_boss_that_loses_its_lease_while_its_log_is_stuck_demotes_in_time_and_logs_i
 
 #[test]
 fn a_stuck_log_delays_neither_start_nor_clean_up_nor_stop() {
-    let mut bed = patient_bed();
+    let mut bed = Bed::prepare(&patient());
     let mut pipes = pipes(&bed);
     pipes.iter_mut().for_each(Pipe::fill);
     bed.start_all().expect("started");

@@ -7,7 +7,6 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use bossctl::playground::cluster;
 use control::explanation::{About, Explanation};
 use control::history::History;
 use control::hooks::{Hooks, Plan};
@@ -17,13 +16,8 @@ use harness::{Bed, bossctl, until};
 use nix::sys::signal::{Signal, kill};
 use serde_json::Value;
 
-use crate::steps::all_say;
+use crate::steps::{all_say, patient};
 use crate::{three, with_script};
-
-/// These tests run beside the checks of real stores, which must not cost a boss its lease.
-fn patient() -> cluster::Plan {
-    cluster::Plan { timing: "profile = \"vm\"".to_owned(), ..three() }
-}
 
 fn explanation(bed: &Bed, asked: usize, node: Option<&str>) -> Explanation {
     let document = bed.client(asked).explanation(node).expect("explained");

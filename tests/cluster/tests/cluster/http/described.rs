@@ -9,6 +9,7 @@ use serde_json::Value;
 
 use super::*;
 use crate::hooks_under_fire::ctl;
+use crate::steps::patient;
 
 /// Returns the places where a document differs from its schema. It knows only what the description
 /// uses.
@@ -112,7 +113,7 @@ fn schemathesis_finds_nothing() {
         Err(why) => return println!("SKIPPED {NAME}: {why}"),
     };
     // The tool takes much processor time, which must not cost the boss its lease.
-    let (mut bed, servers) = start_with(&Plan { timing: "profile = \"vm\"".to_owned(), ..three() });
+    let (mut bed, servers) = start_with(&patient());
     let boss = bed.boss();
     // Of a follower: its /boss is 503 on purpose. All other errors are undocumented.
     let server = servers[(boss.index + 1) % 3];
