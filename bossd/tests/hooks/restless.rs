@@ -7,8 +7,8 @@ use bossd::executor::runner::tree::kill_leftovers;
 use bossd::executor::transition::sequence::PromoteResult;
 use bossd::hooks::plan::HookEvent;
 
-use crate::scripts::{Bench, LONG, lives};
-use crate::trees::alone_in;
+use crate::scripts::{Bench, LONG, lives, run};
+use crate::trees::{alone_in, in_own_process};
 
 /// The gaps are races. One round does not always lose them.
 const ROUNDS: usize = 20;
@@ -37,64 +37,62 @@ fn runs(bench: &Bench) -> bool {
     File::open(bench.path("lock")).unwrap().try_lock().is_err()
 }
 
+/// Runs the rounds of a test. Each has its own time limit, as a slow machine needs long for all.
+fn rounds(test: &str, count: usize, round: impl AsyncFn(usize)) {
+    in_own_process("restless", test, || (0..count).for_each(|number| run(round(number))));
+}
+
 /// The command `through` leaves only one sign of its origin.
-async fn ends_with_the_demote(through: &str) {
-    for round in 0..ROUNDS {
+fn ends_with_the_demote(test: &str, through: &str) {
+    rounds(test, ROUNDS, async |round| {
         let bench = starts_it(Bench::new(), through, "");
         assert_eq!(bench.promote(LONG).await.result, PromoteResult::Ok);
         assert!(runs(&bench));
         let demoted = bench.demote(LONG, round % 2 == 0).await;
         assert!(demoted.all_ok());
         ends(&bench, &demoted.left, round).await;
-    }
+    });
 }
 
 #[test]
 fn it_ends_with_the_demote_without_its_environment() {
-    let name = "it_ends_with_the_demote_without_its_environment";
-    alone_in("restless", name, ends_with_the_demote("env -i"));
+    ends_with_the_demote("it_ends_with_the_demote_without_its_environment", "env -i");
 }
 
 #[test]
 fn it_ends_with_the_demote_without_its_limit() {
-    let name = "it_ends_with_the_demote_without_its_limit";
-    alone_in("restless", name, ends_with_the_demote("prlimit --locks=unlimited"));
+    ends_with_the_demote("it_ends_with_the_demote_without_its_limit", "prlimit --locks=unlimited");
 }
 
 #[test]
 fn it_ends_before_the_demote_hooks_where_background_processes_end() {
-    alone_in("restless", "it_ends_before_the_demote_hooks_where_background_processes_end", async {
-        // This race is lost in about one round of thirty.
-        for round in 0..4 * ROUNDS {
-            let bench = starts_it(Bench::ending_background(), "", "");
-            assert_eq!(bench.promote(LONG).await.result, PromoteResult::Ok);
-            ends(&bench, &bench.runner.demote_begins(LONG).await, round).await;
-        }
+    let name = "it_ends_before_the_demote_hooks_where_background_processes_end";
+    // This race is lost in about one round of thirty.
+    rounds(name, 4 * ROUNDS, async |round| {
+        let bench = starts_it(Bench::ending_background(), "", "");
+        assert_eq!(bench.promote(LONG).await.result, PromoteResult::Ok);
+        ends(&bench, &bench.runner.demote_begins(LONG).await, round).await;
     });
 }
 
 #[test]
 fn it_ends_with_a_hook_that_fails() {
-    alone_in("restless", "it_ends_with_a_hook_that_fails", async {
-        for round in 0..ROUNDS {
-            let bench = bench("exit 1");
-            let PromoteResult::Failed(step) = bench.promote(LONG).await.result else {
-                panic!("the hook has not failed");
-            };
-            ends(&bench, &step.left, round).await;
-        }
+    rounds("it_ends_with_a_hook_that_fails", ROUNDS, async |round| {
+        let bench = bench("exit 1");
+        let PromoteResult::Failed(step) = bench.promote(LONG).await.result else {
+            panic!("the hook has not failed");
+        };
+        ends(&bench, &step.left, round).await;
     });
 }
 
 #[test]
 fn it_ends_with_all_leftovers() {
-    alone_in("restless", "it_ends_with_all_leftovers", async {
-        for round in 0..ROUNDS {
-            let bench = bench("");
-            assert_eq!(bench.promote(LONG).await.result, PromoteResult::Ok);
-            assert!(runs(&bench));
-            ends(&bench, &kill_leftovers(&bench.spared).await, round).await;
-        }
+    rounds("it_ends_with_all_leftovers", ROUNDS, async |round| {
+        let bench = bench("");
+        assert_eq!(bench.promote(LONG).await.result, PromoteResult::Ok);
+        assert!(runs(&bench));
+        ends(&bench, &kill_leftovers(&bench.spared).await, round).await;
     });
 }
 

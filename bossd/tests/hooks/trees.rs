@@ -25,10 +25,14 @@ fn alone(test: &str, body: impl Future<Output = ()>) {
 }
 
 pub(crate) fn alone_in(module: &str, test: &str, body: impl Future<Output = ()>) {
+    in_own_process(module, test, || run(body));
+}
+
+pub(crate) fn in_own_process(module: &str, test: &str, body: impl FnOnce()) {
     const ALONE: &str = "BOSS_TEST_ALONE";
     if std::env::var_os(ALONE).is_some() {
         become_subreaper().unwrap();
-        return run(body);
+        return body();
     }
     let again = Command::new(std::env::current_exe().unwrap())
         .args(["--exact", &format!("{module}::{test}"), "--nocapture"])
@@ -39,10 +43,12 @@ pub(crate) fn alone_in(module: &str, test: &str, body: impl Future<Output = ()>)
     if let Some((_, why)) = said.split_once("SKIPPED") {
         println!("SKIPPED{}", why.lines().next().unwrap_or_default());
     }
+    // Without its own report, which `tests/run` would count as that of another test.
     assert!(
         again.status.success() && said.contains("1 passed"),
-        "{said}\n{}",
-        String::from_utf8_lossy(&again.stderr)
+        "{}: {}",
+        again.status,
+        String::from_utf8_lossy(&again.stderr).trim()
     );
 }
 
