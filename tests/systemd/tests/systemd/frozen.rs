@@ -48,7 +48,9 @@ fn freeze(site: &mut Site, boss: &Acting, run: usize) -> (Acting, u64) {
     // When the link is cut, the last answered heartbeat is up to a quarter of the lease old.
     let percent = 75 + 26 * (run as u64 * 7 % 10) / 9;
     let after_s = lease_ms as f64 * percent as f64 / 100_000.0;
-    machine.done(&format!("ip link set eth0 down; sleep {after_s:.3}; kill -STOP {main}"));
+    // A busy machine may hold up the process for so long that its timer has killed it already.
+    let freeze = format!("kill -STOP {main} || [ ! -e /proc/{main} ]");
+    machine.done(&format!("ip link set eth0 down; sleep {after_s:.3}; {freeze}"));
     site.count_out(boss.index);
     let next = site.boss_after(boss);
     let effects = site.judge(Some(&next));
