@@ -20,7 +20,7 @@ use crate::ipc::{Sender, ToElector};
 
 /// The file in the run directory, which only root can read.
 const FILE: &str = "tokens.json";
-/// More than an operator creates in a day. When it is reached, the oldest one ends.
+/// The most tokens at once. The oldest one that is used or expired makes way for a new one.
 const MOST: usize = 64;
 /// How long a used or expired token is remembered, so that a server that tries it again learns why
 /// it is refused.
@@ -96,7 +96,15 @@ impl Store {
         let mut tokens = self.tokens().to_vec();
         tokens.retain(|token| token.known.node != known.node);
         if tokens.len() >= MOST {
-            tokens.remove(0);
+            let now = wall_s();
+            let is_spent = |it: &StoredToken| it.known.used.is_some() || it.known.is_over(now);
+            let oldest = tokens.iter().position(is_spent).ok_or_else(|| {
+                format!(
+                    "this member has {MOST} valid tokens, which is the limit: let a server join with \
+                     one, or end one with `bossctl token revoke`"
+                )
+            })?;
+            tokens.remove(oldest);
         }
         tokens.push(StoredToken { known, authority });
         self.replace(tokens)

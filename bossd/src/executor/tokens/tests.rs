@@ -143,3 +143,22 @@ fn an_authority_whose_disk_does_not_answer_blocks_no_other_token() {
     });
     assert_eq!(bench.nodes(), ["delta"]);
 }
+
+#[test]
+fn a_valid_token_never_makes_way_for_a_new_one() {
+    let bench = Bench::new();
+    let create = |number: u8| bench.ask(bench.create([number; 32], &format!("web-{number}"), 60));
+    let most = u8::try_from(MOST).expect("a few");
+    for number in 0..most {
+        create(number).expect("there is room");
+    }
+    let why = create(most).expect_err("all are valid");
+    assert!(why.contains("bossctl token revoke"), "{why}");
+    create(0).expect("it replaces the one for this name");
+
+    bench.ask(TokenOrder::Use { key: [7; 32], server_key: server_key() }).expect("it is valid");
+    create(most).expect("the used one makes way");
+    let nodes = bench.nodes();
+    let has = |name: &str| nodes.iter().any(|node| node == name);
+    assert_eq!((nodes.len(), has("web-1"), has("web-7")), (MOST, true, false));
+}
