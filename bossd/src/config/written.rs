@@ -44,7 +44,8 @@ fn add_members(text: &mut String, state: &ClusterState, except: Option<&NodeId>)
 }
 
 fn add_member(text: &mut String, name: &NodeId, address: &str, priority: u8, kind: Kind) {
-    let kind = kind.name();
+    // The address of a store may have arguments for a program. It has no control characters.
+    let (kind, address) = (kind.name(), address.replace('\\', "\\\\").replace('"', "\\\""));
     let _ = write!(
         text,
         "\n[[member]]\nname = \"{name}\"\naddress = \"{address}\"\npriority = {priority}\n\
@@ -122,6 +123,18 @@ mod tests {
             Sources { cluster, node: None, directory: "/etc/boss".into(), own_address: None };
         let config = parse(&sources, "c").unwrap_or_else(|error| panic!("{error}: {text}"));
         config.cluster.canonical
+    }
+
+    #[test]
+    fn the_arguments_of_a_store_may_have_quotes_and_backslashes() {
+        let address = r#"run:/usr/bin/tie --match a\.b --say "web" web"#;
+        let member = |port| Member::new(Address::Host("host".into(), port), Kind::Voter, 0);
+        let store = Member::new(Address::Store(address.to_owned()), Kind::Witness, 1);
+        let members = [("b", member(1)), ("c", member(2)), ("tie", store)];
+        let members = Members::new(members.map(|(name, it)| (NodeId::new(name), it)));
+        let timing = Timing::of(Profile::Pair);
+        let state = ClusterState::unborn(members.expect("valid"), timing, Policy::default());
+        assert!(meaning(&cluster_toml("web", &state)).contains(address));
     }
 
     #[test]
