@@ -59,6 +59,8 @@ pub enum Outcome {
         wanted: Option<String>,
         /// The IP address in `address`, if this server does not have it.
         lacking: Option<IpAddr>,
+        /// The program of a store that the new cluster.toml names.
+        program: Option<String>,
     },
 }
 
@@ -94,10 +96,11 @@ pub fn join(wish: &Wish<'_>) -> Result<Outcome, JoinError> {
     let identity = check(&joined.certificate, &key, name)
         .and_then(|it| is_cluster_wide(&joined.config).then_some(it).ok_or("unknown settings"))
         .map_err(|why| JoinError::Answer { to: addresses[0], why: why.to_owned() })?;
+    let program = store_program(&joined.config).filter(|_| !keeps_config);
     let installed = place.install(&key, joined, keeps_config, &own_sections(wish))?;
     let wanted = Some(own).filter(|own| *own != address);
     let lacking = control::host::lacking(&address);
-    Ok(Outcome::Now { identity, kind, address, installed, keeps_config, wanted, lacking })
+    Ok(Outcome::Now { identity, kind, address, installed, keeps_config, wanted, lacking, program })
 }
 
 fn own_address(given: Option<&str>, member: SocketAddr, port: u16) -> String {
@@ -125,11 +128,23 @@ fn check(certificate: &str, key: &KeyPair, name: &str) -> Result<Identity, &'sta
 /// other sections name programs that run as root, which a member must not choose for this server.
 fn is_cluster_wide(config: &str) -> bool {
     let is_key = |key: &str| key.bytes().all(|b| b.is_ascii_lowercase() || b == b'-');
+    // Another spelling would hide a program from `store_program`.
+    let is_plain = |address: &str| {
+        let kind = address.split_once(':').map_or(address, |(kind, _)| kind);
+        kind.starts_with('"') && !kind.contains('\\')
+    };
     config.starts_with("[cluster]\n")
         && config.lines().all(|line| match line.split_once(" = ") {
+            Some(("address", it)) if !is_plain(it) => false,
             Some((key, it)) => is_key(key) && !it.contains("\"\"\"") && !it.contains("'''"),
             None => WHOLE_CLUSTER.contains(&line),
         })
+}
+
+/// Returns the one program that a member can choose for this server, so that the operator learns of it.
+fn store_program(config: &str) -> Option<String> {
+    let program = |line| str::strip_prefix(line, "address = \"run:")?.rsplit_once('"');
+    config.lines().find_map(program).map(|(program, _)| program.to_owned())
 }
 
 /// Returns the sections of cluster.toml that `bossd` needs on this server alone.

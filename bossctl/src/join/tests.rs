@@ -181,6 +181,20 @@ fn a_member_sends_the_roles_but_nothing_that_runs_programs() {
 }
 
 #[test]
+fn a_member_cannot_hide_the_program_of_a_store() {
+    let config = |address: &str| format!("[cluster]\n[[member]]\naddress = {address}\n");
+    for (address, program) in
+        [(r#""run:/bin/tie web""#, Some("/bin/tie web")), (r#""[::1]:7""#, None)]
+    {
+        assert!(is_cluster_wide(&config(address)), "{address}");
+        assert_eq!(store_program(&config(address)).as_deref(), program);
+    }
+    for address in ["'run:/bin/tie web'", r#""\u0072un:/bin/tie web""#, r#" "run:/bin/tie web""#] {
+        assert!(!is_cluster_wide(&config(address)), "{address}");
+    }
+}
+
+#[test]
 fn a_member_of_another_authority_gets_no_request() {
     let (newcomer, other) = (NewServer::new(), NewServer::new());
     let member = newcomer.member(vec![None]);

@@ -90,7 +90,7 @@ fn told(outcome: &Outcome) -> String {
                  cluster or is only attached to it, add it on a member: `bossctl member add {node} ADDRESS`."
             );
         }
-        Outcome::Now { identity, kind, address, installed, wanted, lacking, .. } => {
+        Outcome::Now { identity, kind, address, installed, wanted, lacking, program, .. } => {
             let becomes = match kind {
                 Kind::Observer => "an observer",
                 Kind::Voter => "an observer, and a voter as soon as it has caught up",
@@ -120,6 +120,14 @@ fn told(outcome: &Outcome) -> String {
                      {node} ADDRESS:PORT` on a member."
                 );
             }
+            if let Some(program) = program {
+                let _ = writeln!(
+                    text,
+                    "The store of the cluster is a program: {}\nWith a vote, this server runs it as root, \
+                     unless you set user in [store]. Copy that section from another server.",
+                    plain(program)
+                );
+            }
             if *kind == Kind::Voter {
                 let _ = writeln!(
                     text,
@@ -139,7 +147,7 @@ mod tests {
     use crate::bundle::Installed;
 
     #[test]
-    fn a_server_that_lacks_its_address_is_told_how_to_correct_it() {
+    fn a_new_server_is_told_of_an_address_that_it_lacks_and_of_a_program_that_it_will_run() {
         let text = |lacking| {
             told(&Outcome::Now {
                 identity: Identity::new("web", "delta").expect("valid"),
@@ -149,11 +157,13 @@ mod tests {
                 keeps_config: false,
                 wanted: None,
                 lacking,
+                program: lacking.map(|_| "/usr/bin/tie web".to_owned()),
             })
         };
         assert!(text(None).ends_with("reach it at 203.0.113.9:26770 (UDP).\n"));
         let warned = text(Some([203, 0, 113, 9].into()));
         assert!(warned.contains("does not have 203.0.113.9,"), "{warned}");
         assert!(warned.contains("`bossctl member set-address delta ADDRESS:PORT`"), "{warned}");
+        assert!(warned.contains("is a program: /usr/bin/tie web\n"), "{warned}");
     }
 }
