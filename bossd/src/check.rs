@@ -88,7 +88,7 @@ pub fn run(path: &Path, how: &Checking) -> u8 {
         }
         wrong.extend(store.and_then(|_| store_files::PresentStore::default().check(&config)).err());
     }
-    if let Some(processes) = processes.filter(|_| config.may_be_boss()) {
+    if let Some(processes) = processes.filter(|_| settings_copy::may_be_boss(&config)) {
         let fence = config.cluster.state.timing.fence;
         match HooksConfig::check_processes(fence, processes) {
             Ok(()) => {}

@@ -15,13 +15,21 @@ use super::paths::{check_path, parse_path};
 use super::places::DefaultDirectories;
 use super::problems::{Located, Location, Problems};
 use super::values::{Mistake, parse_account, parse_address, parse_name};
-use super::{Attach, Config, ControlConfig, LogConfig, NodeConfig, Sources, TlsConfig};
+use super::{
+    Attach, ClusterConfig, Config, ControlConfig, LogConfig, NodeConfig, Sources, TlsConfig,
+};
+
+impl ClusterConfig {
+    /// Returns whether a member of this name can be boss.
+    pub fn has_voter(&self, name: &NodeId) -> bool {
+        self.state.members.find(name).is_some_and(|member| member.kind == Kind::Voter)
+    }
+}
 
 impl Config {
     /// Returns whether this server can be boss. Witnesses and observers cannot.
     pub fn may_be_boss(&self) -> bool {
-        let me = self.cluster.state.members.find(&self.node.name);
-        me.is_some_and(|me| me.kind == Kind::Voter)
+        self.cluster.has_voter(&self.node.name)
     }
 
     /// Returns whether this server only votes. Its file may still describe the job of the others.

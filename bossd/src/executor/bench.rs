@@ -11,6 +11,8 @@ use control::hooks::RunnerInUse;
 use election::Span;
 
 use super::environment::Environment;
+use super::followers::mounts::Mounts;
+use super::followers::units::Followers;
 use super::lock;
 use super::network::Network;
 use super::record::remembered::ConfigSaver;
@@ -27,13 +29,15 @@ pub(super) struct Bench {
     home: tempfile::TempDir,
     /// Additional lines of node.toml.
     lines: String,
+    /// Additional lines of cluster.toml, after those of this member.
+    members: &'static str,
 }
 
 impl Bench {
     pub(super) fn new() -> Self {
         let home = tempfile::tempdir().expect("a directory");
         fs::create_dir(home.path().join("hooks.d")).expect("a directory");
-        Self { home, lines: String::new() }
+        Self { home, lines: String::new(), members: "" }
     }
 
     /// Adds lines to node.toml; `@` stands for the test directory.
@@ -61,9 +65,33 @@ impl Bench {
         fs::write(self.home.path().join(name), "").expect("writable");
     }
 
+    /// Begins an unmount whose thread hangs at its list of mounts, as it would at a slow disk.
+    pub(super) async fn begin_unmount(&self) -> Mounts {
+        let list = self.path("mounts");
+        nix::unistd::mkfifo(&list, nix::sys::stat::Mode::S_IRWXU).expect("writable");
+        let mounts = Mounts::of(&list);
+        let followers = Followers::of("boss.target", &["srv.mount".to_owned()]);
+        assert!(!mounts.end(&followers, std::time::Instant::now()));
+        eventually(|| mounts.is_unmounting()).await;
+        mounts
+    }
+
+    pub(super) async fn end_unmount(&self, mounts: &Mounts) {
+        fs::write(self.path("mounts"), "").expect("the thread reads it");
+        eventually(|| !mounts.is_unmounting()).await;
+    }
+
+    /// Makes the file that of a server that has joined: it calls the server an observer for ever.
+    pub(super) fn as_joined(self) -> Self {
+        let members = "kind = \"observer\"\n[[member]]\nname = \"beta\"\n\
+                       address = \"127.0.0.1:26772\"\n";
+        Self { members, ..self }
+    }
+
     pub(super) fn environment(&self) -> Environment {
         let text = "[cluster]\nname = \"web\"\n[[member]]\nname = \"alpha\"\n\
                     address = \"127.0.0.1:26771\"\n";
+        let text = &format!("{text}{}", self.members);
         let node = "[node]\nname = \"alpha\"\nrun-directory = \"run\"\nstate-directory = \"state\"\n\
                     [hooks]\ndirectory = \"hooks.d\"\n";
         let node = &format!("{node}{}", self.lines);

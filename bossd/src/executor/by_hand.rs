@@ -2,8 +2,8 @@
 //! (X7). If a bossd is running, the declaration is a file in its run directory, which that bossd
 //! looks for while its demote keeps failing. Otherwise the marker is changed at once.
 //!
-//! No operator can stop a process that the kernel holds. A running bossd knows such processes of a promote,
-//! and refuses the declaration while one exists.
+//! No operator can stop a process that the kernel holds, or see an unmount that still writes. A running bossd
+//! knows of both, and refuses the declaration meanwhile.
 #![deny(clippy::disallowed_methods)]
 
 use std::fs::{self, OpenOptions};
@@ -18,6 +18,7 @@ use serde::{Deserialize, Serialize};
 use tracing::warn;
 
 use super::error::ExecutorError;
+use super::followers::mounts::{Mounts, STILL_WRITES};
 use super::lock;
 use super::network::Network;
 use super::periodic_check::PeriodicCheck;
@@ -54,14 +55,16 @@ struct Declaration {
 pub(super) struct ByHand {
     directory: PathBuf,
     survivors: Survivors,
+    mounts: Mounts,
     check: PeriodicCheck<Epoch>,
 }
 
 impl ByHand {
-    pub(super) fn new(directory: &Path, survivors: Survivors) -> Self {
+    pub(super) fn new(directory: &Path, survivors: Survivors, mounts: Mounts) -> Self {
         Self {
             directory: directory.to_owned(),
             survivors,
+            mounts,
             check: PeriodicCheck::new("by-hand", EVERY),
         }
     }
@@ -72,7 +75,9 @@ impl ByHand {
     pub(super) fn declared(&mut self, now: Moment) -> Option<Epoch> {
         if self.check.is_due(now) {
             let (directory, survivors) = (self.directory.clone(), self.survivors.clone());
-            self.check.start(now, move || take(&directory).filter(|_| can_be_true(&survivors)));
+            let mounts = self.mounts.clone();
+            let look = move || take(&directory).filter(|_| can_be_true(&survivors, &mounts));
+            self.check.start(now, look);
         }
         self.check.seen()
     }
@@ -92,9 +97,13 @@ fn take(directory: &Path) -> Option<Epoch> {
     (is_ours && is_waited_for && Epoch(declaration.epoch) == epoch).then_some(epoch)
 }
 
-/// Returns whether no process of a promote or a task can act any more, and logs those that can.
+/// Returns whether no unmount and no process of a promote or a task can act any more, and logs what can.
 #[allow(clippy::disallowed_methods, reason = "the caller is a thread")]
-fn can_be_true(survivors: &Survivors) -> bool {
+fn can_be_true(survivors: &Survivors, mounts: &Mounts) -> bool {
+    if mounts.is_unmounting() {
+        warn!(message_id = journal::ESCALATION_FAILED, "--by-hand is refused: {STILL_WRITES}");
+        return false;
+    }
     survivors.look();
     let held = survivors.known_of_job();
     if !held.is_empty() {
@@ -142,9 +151,9 @@ pub fn run(path: &Path) -> u8 {
         }
         Ok(false) => {
             eprintln!(
-                "bossd did not accept this: it is the boss, it is still demoting by itself, or a \
-                 promote hook or a task has survived SIGKILL. See `bossctl status` and the log. To make \
-                 the boss demote, use `bossctl resign`."
+                "bossd did not accept this: it is the boss, it is still demoting or unmounting by \
+                 itself, or a promote hook or a task has survived SIGKILL. See `bossctl status` and the \
+                 log. To make the boss demote, use `bossctl resign`."
             );
             sysexits::BUSY
         }
@@ -238,6 +247,15 @@ mod tests {
         MarkerFile::new(directory).write_idle(Epoch(7)).expect("writable");
         said(directory, 7, me);
         assert_eq!(take(directory), None, "nothing stands");
+    }
+
+    #[tokio::test]
+    async fn a_declaration_cannot_be_true_while_an_unmount_still_writes() {
+        let (bench, survivors) = (Bench::new(), Survivors::default());
+        let mounts = bench.begin_unmount().await;
+        assert!(!can_be_true(&survivors, &mounts));
+        bench.end_unmount(&mounts).await;
+        assert!(can_be_true(&survivors, &mounts));
     }
 
     #[test]

@@ -164,10 +164,6 @@ impl Daemon {
     ) -> io::Result<Self> {
         let recorded = !machine.is_idle();
         let acted_since_boot = marker.acted_since_boot();
-        let by_hand = ByHand::new(
-            &environment.config.node.record_directory(),
-            environment.runner.survivors().clone(),
-        );
         let state_json = StateJson::start(&environment.config)?;
         let machine = Rc::new(RefCell::new(machine));
         let (sender, outcomes) = mpsc::unbounded_channel();
@@ -185,6 +181,8 @@ impl Daemon {
         let config = environment.config.clone();
         let addresses = watches.then(|| Addresses::new(&config));
         let survivors = environment.runner.survivors().clone();
+        let mounts = transitions.mounts().clone();
+        let by_hand = ByHand::new(&config.node.record_directory(), survivors.clone(), mounts);
         let health = ServerHealth::new(&config);
         let starter = environment.serving.as_ref().map(|serving| serving.starter.clone());
         let spared = environment.spared.clone();

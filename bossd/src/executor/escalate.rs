@@ -15,7 +15,7 @@ use tracing::{error, info};
 
 use super::blocking::run_within;
 use super::followers;
-use super::followers::mounts::Mounts;
+use super::followers::mounts::{Mounts, STILL_WRITES};
 use super::followers::units::Followers;
 use super::network::Network;
 use super::runner::Runner;
@@ -102,6 +102,7 @@ pub(super) async fn run(
                 Ok(what) => survived_by(&runner.survivors().tasks_left_at(limit).await, what),
                 Err(why) => Err(why),
             };
+            let ended = ended.and_then(|what| without_unmount(&mounts, what));
             Some(ended.and_then(|what| without_addresses(removed, what)))
         }
     };
@@ -129,6 +130,11 @@ fn survived_by(pids: &[i32], what: String) -> Result<String, String> {
         "{what}; but processes of hooks or tasks have survived SIGKILL and may still be active: \
          {pids:?} (see ps -l)"
     ))
+}
+
+/// Returns an error while an unmount goes on that `stop-units` has begun before a reload.
+fn without_unmount(mounts: &Mounts, what: String) -> Result<String, String> {
+    if mounts.is_unmounting() { Err(format!("{what}; but {STILL_WRITES}")) } else { Ok(what) }
 }
 
 /// Returns an error if a virtual address may still be set.

@@ -238,9 +238,8 @@ impl Readiness {
     #[allow(clippy::disallowed_methods, reason = "the check is on a thread")]
     fn seen(&mut self, now: Moment) -> Option<HookCheckResult> {
         if self.check.is_due(now) {
-            let (mut question, survivors) =
-                (HookCheckInput::of(&self.config), self.survivors.clone());
-            question.needs_scripts |= self.is_made_voter;
+            let (question, survivors) = (HookCheckInput::of(&self.config), self.survivors.clone());
+            let question = if self.is_made_voter { question.for_voter() } else { question };
             self.check.start(now, move || {
                 survivors.look();
                 Some(question.ask())
@@ -280,6 +279,11 @@ impl HookCheckInput {
             keepalived: config.keepalived.clone(),
             run_directory: config.node.record_directory(),
         }
+    }
+
+    /// Asks for all that a boss needs. A server may be a voter although its file says otherwise.
+    pub(super) fn for_voter(self) -> Self {
+        Self { needs_none: false, needs_scripts: true, ..self }
     }
 
     fn ask(&self) -> HookCheckResult {

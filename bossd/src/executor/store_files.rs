@@ -17,6 +17,7 @@ use crate::clock;
 use crate::config::{self, Attach, Config, StoreConfig};
 use crate::hooks::{access, startable, trust};
 use crate::ipc::store::StoreFiles;
+use crate::state::settings_copy;
 use crate::tls::TlsError;
 
 /// Reads what the elector needs for a store. An observer that is not a member needs nothing: it may have
@@ -85,9 +86,22 @@ pub fn check(config: &Config) -> Result<Option<String>, String> {
     let Some(place) = address.and_then(|address| Place::parse(address).ok()) else {
         return Ok(None);
     };
-    let credentials = credentials(config, &files, &place)?;
+    match check_place(config, &files, &place) {
+        Err(why) if !settings_copy::may_be_boss(config) => {
+            Ok(Some(format!("{why}. This server needs that only before it gets a vote")))
+        }
+        result => result,
+    }
+}
+
+fn check_place(
+    config: &Config,
+    files: &StoreFiles,
+    place: &Place,
+) -> Result<Option<String>, String> {
+    let credentials = credentials(config, files, place)?;
     let warning = expiry_warning(config, credentials.as_ref())?;
-    check_client(&place, credentials, &files)?;
+    check_client(place, credentials, files)?;
     let user = config.store.as_ref().and_then(|section| section.user.as_ref());
     if let Some(path) = place.program().and_then(|argv| argv.first()) {
         check_user(Path::new(path), user)?;
@@ -308,6 +322,36 @@ mod tests {
         assert_eq!(as_bossd(), Ok(None));
         fs::set_permissions(&private, fs::Permissions::from_mode(0o777)).expect("ours");
         assert!(as_bossd().is_err_and(|why| why.contains("cannot run") && why.contains("chmod")));
+    }
+
+    /// Its file calls it an observer for ever, so only the copy of the cluster's settings tells its kind.
+    #[test]
+    fn a_server_that_has_joined_needs_the_program_of_the_store_as_soon_as_it_is_a_voter() {
+        let directory = tempfile::tempdir().expect("a directory");
+        let members = |kind: &str| {
+            format!(
+                "[cluster]\nname = \"web\"\n\
+                 [[member]]\nname = \"alpha\"\naddress = \"127.0.0.1:26770\"\n\
+                 [[member]]\nname = \"beta\"\naddress = \"127.0.0.1:26771\"\nkind = \"{kind}\"\n\
+                 [[member]]\nname = \"tie\"\nkind = \"witness\"\naddress = \"run:/nowhere/store web\"\n"
+            )
+        };
+        let own = "[store]\nuser = \"nobody\"\n[tls]\ncertificate = \"node.crt\"\n";
+        let cluster = Source { path: "cluster.toml".into(), text: members("observer") + own };
+        let copy = directory.path().join("node.cluster");
+        let directory = directory.path().into();
+        let sources = Sources { cluster, node: None, directory, own_address: None };
+        let config = config::parse(&sources, "beta").expect("valid");
+        let mut present = PresentStore::default();
+
+        let warning = check(&config).expect("an observer can start").expect("a warning");
+        assert!(warning.contains("/nowhere/store") && warning.contains("a vote"), "{warning}");
+        assert_eq!(present.check(&config), Ok(()));
+
+        fs::write(copy, format!("# cluster 7\n{}", members("voter"))).expect("ours");
+        for why in [check(&config).err(), present.check(&config).err()] {
+            assert!(why.is_some_and(|why| why.starts_with("/nowhere/store")));
+        }
     }
 
     #[test]

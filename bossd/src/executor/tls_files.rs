@@ -16,6 +16,7 @@ use tracing::{error, info};
 use super::periodic_check::PeriodicCheck;
 use crate::config::{Config, TlsConfig};
 use crate::journal;
+use crate::state::settings_copy;
 use crate::sys::is_of_the_disk;
 use crate::tls::{CertFacts, TlsError, TlsFile, TlsMaterial, date, replacing};
 
@@ -78,7 +79,7 @@ pub fn report(config: &Config, elsewhere: bool) -> Result<String, String> {
     let now = UnixTime::now();
     let found = read(tls).map_err(lines)?;
     // A witness or an observer may run as another user, to whom the key belongs.
-    if let Some(owner) = owner_beside_root(config).filter(|_| config.may_be_boss()) {
+    if let Some(owner) = owner_beside_root(config).filter(|_| settings_copy::may_be_boss(config)) {
         let path = tls.key.display();
         return Err(format!(
             "{path} belongs to {owner}, who can read and change it; for a bossd that runs as \

@@ -363,7 +363,14 @@ impl Transitions {
         }
         self.failed_demotes = 0;
         self.keepalived.borrow_mut().set_at_rest();
-        self.disks().forgetting()
+        let forgetting = self.disks().forgetting();
+        self.preparing.abandon(&forgetting);
+        forgetting
+    }
+
+    /// Returns what an escalation unmounts with.
+    pub(super) fn mounts(&self) -> &Mounts {
+        &self.mounts
     }
 
     fn disks(&self) -> Disks {

@@ -11,6 +11,7 @@ use super::trust::Distrust;
 use super::{keepalived, startable};
 use crate::account::{Account, NoAccount};
 use crate::config::{CheckKind, Config};
+use crate::state::settings_copy;
 
 #[derive(Debug)]
 pub struct HooksReport {
@@ -75,7 +76,7 @@ pub fn report(config: &Config) -> HooksReport {
         report.line("scripts", "some cannot run here, so none is called: a witness needs none");
     }
     let mut unread = None;
-    if config.may_be_boss() || config.hooks.directory.exists() {
+    if settings_copy::may_be_boss(config) || config.hooks.directory.exists() {
         match HookDirectory::read(&config.hooks.directory) {
             Ok(found) => {
                 for hook in &found.hooks {

@@ -80,6 +80,12 @@ pub fn present(config: &config::Config) -> Option<ClusterConfig> {
     SettingsCopy::parse(&read(&config.tls.certificate)?, &config.node.name)?.cluster
 }
 
+/// Returns whether this server can be boss by its file or by the copy. The file of a server that has joined
+/// calls it an observer for ever.
+pub fn may_be_boss(config: &config::Config) -> bool {
+    config.may_be_boss() || present(config).is_some_and(|it| it.has_voter(&config.node.name))
+}
+
 /// Writes the copy durably, unless the file has this text already.
 pub fn write(certificate: &Path, text: &str) -> io::Result<()> {
     let file = path(certificate);

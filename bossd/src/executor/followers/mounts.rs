@@ -13,6 +13,10 @@ use nix::mount::{MntFlags, umount2};
 
 use super::units::Followers;
 
+/// What an operator is told while [`Mounts::is_unmounting`].
+pub(crate) const STILL_WRITES: &str =
+    "a file system that stop-units unmounts is still being written: check its disk";
+
 /// What is mounted on this host.
 #[derive(Debug, Clone)]
 pub(crate) struct Mounts {

@@ -103,3 +103,17 @@ fn a_node_with_a_surviving_hook_process_is_not_ready_until_it_ends() {
     left.wait().expect("ours");
     assert_eq!(told(&mut readiness, at(6_000)), Ok(()));
 }
+
+#[test]
+fn a_server_that_has_joined_needs_its_hook_directory_as_soon_as_it_is_a_voter() {
+    let bench = Bench::new().as_joined();
+    std::fs::remove_dir_all(bench.path("hooks.d")).expect("ours");
+    let config = bench.environment().config.clone();
+    let ready = |is_voter| {
+        let mut readiness = Readiness::new(config.clone(), None, Survivors::default());
+        readiness.set_voter(is_voter);
+        told(&mut readiness, at(1))
+    };
+    assert_eq!(ready(false), Ok(()));
+    assert!(ready(true).is_err_and(|why| why.contains("hooks.d")));
+}

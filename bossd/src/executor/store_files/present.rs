@@ -7,7 +7,7 @@ use election::NodeId;
 use store::{Authorities, Credentials, Kind, Place};
 
 use super::{LONGEST_BUNDLE, check_program, read_file, read_secret, unreadable};
-use crate::config::{self, Config};
+use crate::config::{self, Attach, Config};
 use crate::executor::last_result::LastResult;
 use crate::state::settings_copy::{self, SettingsCopy};
 
@@ -27,6 +27,7 @@ struct PlaceSources {
     me: NodeId,
     /// The address in cluster.toml, which counts if there is no copy.
     configured: Option<String>,
+    is_voter_in_file: bool,
 }
 
 impl PresentStore {
@@ -75,13 +76,14 @@ impl PresentStore {
 
     /// Returns `None` if the cluster has no store, or this server uses none.
     fn place(&mut self, config: &Config) -> Option<Place> {
-        if config.store.is_none() || !config.may_be_boss() {
+        if config.store.is_none() || config.node.attach == Attach::Follows {
             return None;
         }
         let sources = PlaceSources {
             copy: settings_copy::read(&config.tls.certificate),
             me: config.node.name.clone(),
             configured: config::store_of(config).map(str::to_owned),
+            is_voter_in_file: config.may_be_boss(),
         };
         self.place.of(sources, PlaceSources::parse).clone()
     }
@@ -90,6 +92,9 @@ impl PresentStore {
 impl PlaceSources {
     fn parse(&self) -> Option<Place> {
         let copy = self.copy.as_ref().and_then(|text| SettingsCopy::parse(text, &self.me)?.cluster);
+        if !self.is_voter_in_file && !copy.as_ref()?.has_voter(&self.me) {
+            return None;
+        }
         let address = match copy {
             Some(cluster) => cluster.state.members.store()?.1.address.to_string(),
             None => self.configured.clone()?,

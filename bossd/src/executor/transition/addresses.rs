@@ -55,7 +55,10 @@ impl Preparation {
         saved.map_err(|why| NotBegun::Problem(why.to_string()))?;
         let places = places(&network, &config).await.map_err(NotBegun::Problem)?;
         let disks = disks.with_addresses(&places);
-        let prepared = run_within(PATIENCE, move || preparing.prepare(&disks)).await;
+        let prepared = match preparing.begin() {
+            Some(preparation) => run_within(PATIENCE, move || preparation.carry_out(&disks)).await,
+            None => None,
+        };
         let prepared = prepared.unwrap_or_else(|| Err(does_not_answer(&config.hooks.directory)));
         let prepared = prepared.map_err(NotBegun::Problem)?;
         if !places.is_empty() {

@@ -4,8 +4,7 @@
 #![allow(clippy::disallowed_methods, reason = "nothing here runs on the permit's loop")]
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tracing::warn;
 
@@ -105,9 +104,7 @@ impl Disks {
 
     /// The same for a promote: records and copies the hooks before any of them is called (X5).
     pub(super) fn to_promote(&self) -> Result<PreparedHooks, String> {
-        // A server that its file calls a witness may have become a voter.
-        let mut strict = self.clone();
-        strict.question.needs_scripts = true;
+        let strict = Self { question: self.question.clone().for_voter(), ..self.clone() };
         let hooks = strict.trusted(true)?;
         if self.shadow {
             return Ok(PreparedHooks { hooks, scripts: Vec::new() });
@@ -222,7 +219,7 @@ impl Disks {
 }
 
 /// The records of a reign that is over.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Forgetting {
     records: [Record; 3],
     home: PathBuf,
@@ -246,21 +243,59 @@ fn starts_target(hooks: &[Hook]) -> bool {
 }
 
 /// Allows one preparation of a promote at a time: what an earlier one writes late must not replace
-/// what a later one has written.
+/// what a later one has written. Its lock is never held across a disk.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Preparing {
-    busy: Arc<AtomicBool>,
+pub(super) struct Preparing(Arc<Mutex<Stage>>);
+
+#[derive(Debug, Default)]
+enum Stage {
+    #[default]
+    Idle,
+    Busy,
+    /// The reign is over, and the preparation still waits for a disk.
+    Abandoned(Box<Forgetting>),
 }
 
 impl Preparing {
-    /// Prepares a promote, unless an earlier preparation still waits for a disk.
-    pub(super) fn prepare(&self, disks: &Disks) -> Result<PreparedHooks, String> {
-        if self.busy.swap(true, Ordering::Acquire) {
-            return Err(does_not_answer(&disks.hooks));
+    /// Returns `None` while an earlier preparation still waits for a disk.
+    pub(super) fn begin(&self) -> Option<Preparation> {
+        let mut stage = self.stage();
+        matches!(*stage, Stage::Idle).then(|| {
+            *stage = Stage::Busy;
+            Preparation(self.clone())
+        })
+    }
+
+    /// Has a preparation that has not ended remove what it writes late.
+    pub(super) fn abandon(&self, forgetting: &Forgetting) {
+        let mut stage = self.stage();
+        if matches!(*stage, Stage::Busy) {
+            *stage = Stage::Abandoned(Box::new(forgetting.clone()));
         }
+    }
+
+    fn stage(&self) -> MutexGuard<'_, Stage> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// The one preparation that may run.
+pub(super) struct Preparation(Preparing);
+
+impl Preparation {
+    pub(super) fn carry_out(self, disks: &Disks) -> Result<PreparedHooks, String> {
         let prepared = disks.to_promote();
-        self.busy.store(false, Ordering::Release);
+        let stage = std::mem::replace(&mut *self.0.stage(), Stage::Busy);
+        if let Stage::Abandoned(forgetting) = stage {
+            forgetting.carry_out();
+        }
         prepared
+    }
+}
+
+impl Drop for Preparation {
+    fn drop(&mut self) {
+        *self.0.stage() = Stage::Idle;
     }
 }
 

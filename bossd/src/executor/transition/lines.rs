@@ -6,6 +6,7 @@ use tracing::{error, info};
 use super::attempts::Survived;
 use super::sequence::{DemoteOutcome, PromoteResult, tell};
 use crate::clock;
+use crate::executor::followers::mounts::STILL_WRITES;
 use crate::hooks::plan::Call;
 use crate::journal;
 
@@ -105,11 +106,9 @@ pub(super) fn not_demoted(
             "processes of killed hooks have ended late, and may have acted after the demote hooks: \
              {pids:?}"
         ),
-        Some(Survived::Unmount) => error!(
-            boss_transition,
-            message_id = journal::ESCALATION_FAILED,
-            "a file system that stop-units unmounts is still being written: check its disk"
-        ),
+        Some(Survived::Unmount) => {
+            error!(boss_transition, message_id = journal::ESCALATION_FAILED, "{STILL_WRITES}")
+        }
         None => {}
     }
     if let Some(why) = address {

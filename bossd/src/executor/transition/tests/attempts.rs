@@ -4,7 +4,6 @@ use std::io::Write;
 use std::sync::{Arc, Mutex};
 
 use super::*;
-use crate::executor::followers::units::Followers;
 
 /// The log of one test.
 #[derive(Clone, Default)]
@@ -84,23 +83,37 @@ fn a_hook_that_always_hangs_or_gives_up_takes_no_time_from_the_others_in_a_repea
 fn no_demote_succeeds_while_an_unmount_of_the_escalation_still_writes() {
     run(async {
         let mut queue = Queue::new(Bench::new());
-        // The thread that unmounts hangs at this list, as it would at a slow disk.
-        let list = queue.bench.path("mounts");
-        nix::unistd::mkfifo(&list, nix::sys::stat::Mode::S_IRWXU).expect("writable");
-        let mounts = Mounts::of(&list);
-        queue.transitions.mounts = mounts.clone();
         queue.permit(3);
         assert!(matches!(queue.next().await, Some(Outcome::Promoted { success: true, .. })));
 
-        let followers = Followers::of("boss.target", &["srv.mount".to_owned()]);
-        assert!(!mounts.end(&followers, std::time::Instant::now()));
-        eventually(|| mounts.is_unmounting()).await;
+        queue.transitions.mounts = queue.bench.begin_unmount().await;
         queue.demote(3, LONG, false);
         assert!(matches!(queue.next().await, Some(Outcome::Demoted { success: false })));
 
-        std::fs::write(&list, "").expect("the thread reads it");
-        eventually(|| !mounts.is_unmounting()).await;
+        queue.bench.end_unmount(&queue.transitions.mounts).await;
         queue.demote(3, LONG, false);
         assert!(matches!(queue.next().await, Some(Outcome::Demoted { success: true })));
+    });
+}
+
+/// X2. A reload has replaced `stop-units` by a command.
+#[test]
+fn no_escalation_command_succeeds_while_an_unmount_still_writes() {
+    run(async {
+        let bench = Bench::new();
+        bench.hook("10-a", ":");
+        let mut queue = Queue::new(bench);
+        let argv = vec![queue.bench.path("hooks.d/10-a").display().to_string()];
+        let mut config = (*queue.transitions.config).clone();
+        config.hooks.on_fence_failure = OnFenceFailure::Command { argv, timeout: LONG };
+        queue.transitions.config = Rc::new(config);
+        let succeeds = async |queue: &mut Queue| {
+            queue.transitions.escalate(Epoch(3), clock::now().plus(LONG), true);
+            matches!(queue.outcomes.recv().await, Some(Outcome::Escalated { success: true }))
+        };
+        queue.transitions.mounts = queue.bench.begin_unmount().await;
+        assert!(!succeeds(&mut queue).await);
+        queue.bench.end_unmount(&queue.transitions.mounts).await;
+        assert!(succeeds(&mut queue).await);
     });
 }

@@ -8,6 +8,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::sync::mpsc::{Sender, channel};
 
 use super::*;
+use crate::executor::record::Record;
 use crate::hooks::kept::Kept;
 use crate::testing::{alone, logged};
 
@@ -374,5 +375,25 @@ fn a_link_whose_target_was_removed_is_no_error_of_the_disk() {
             std::fs::remove_dir_all(queue.bench.path("disk")).expect("ours");
         });
         assert!(!log.contains(NOT_COMPARED), "{log}");
+    });
+}
+
+/// The next start would take them for the traces of a crash.
+#[test]
+fn a_promote_that_was_given_up_leaves_no_records_when_its_disk_answers() {
+    with_one_thread(async {
+        let bench = Bench::new();
+        bench.hook("10-a", NOTE);
+        let mut queue = Queue::new(bench);
+        let stalled = busy().await;
+        queue.permit(3);
+        assert!(matches!(queue.next().await, Some(Outcome::Promoted { success: false, .. })));
+        queue.demote(3, LONG, true);
+        assert!(matches!(queue.next().await, Some(Outcome::Demoted { success: true })));
+        queue.transitions.forgetting().carry_out();
+        drop(stalled);
+        drop(busy().await);
+        assert_eq!(Record::of_hooks(&queue.bench.path("run")).known(), None);
+        assert_eq!(queue.bench.lines("log"), [""; 0]);
     });
 }
