@@ -50,10 +50,12 @@ pub struct Snapshot {
     pub boss: Option<(NodeId, Epoch)>,
     /// The leader that this node follows, its epoch and its phase, while its hooks may act.
     pub acting_leader: Option<(NodeId, Epoch, Phase)>,
-    /// This node has had a heartbeat of `leader` in this term, and since its last silence.
-    pub knows_leader_phase: bool,
+    /// The phase in the last heartbeat of `leader`, if it has sent one in this term and since its last silence.
+    pub leader_phase: Option<Phase>,
     pub phase: Phase,
     pub term: Term,
+    /// The term in which this node leads. During a refresh, `term` is a higher one that it may never win.
+    pub won_term: Option<Term>,
     pub state: Arc<ClusterState>,
     /// W2: the epoch of the claim, if its node has released it or was confirmed to be off. The claim stays
     /// until a leader can become boss.
@@ -106,15 +108,15 @@ impl Node {
     /// Returns what this node knows now. This copies it, so it costs much more than the methods that
     /// return a single fact.
     pub fn snapshot(&self, now: Moment) -> Snapshot {
-        let (lease, waits_for) = match &self.standing {
-            Mode::Follower | Mode::PreCandidate(_) | Mode::Candidate(_) => (None, None),
+        let (won_term, lease, waits_for) = match &self.standing {
+            Mode::Follower | Mode::PreCandidate(_) | Mode::Candidate(_) => (None, None, None),
             Mode::Leader(leader) => {
                 let waits = if self.phase == Phase::Waiting || self.phase == Phase::Idle {
                     self.promote_waits_for(now)
                 } else {
                     None
                 };
-                (leader.lease, waits)
+                (Some(leader.term), leader.lease, waits)
             }
         };
         let left = |of: fn(&Self, &NodeId, Moment) -> Option<Span>| -> Vec<(NodeId, Span)> {
@@ -128,11 +130,13 @@ impl Node {
             leader: self.leader.clone(),
             boss: self.known_boss(now),
             acting_leader: self.acting_leader(now),
-            knows_leader_phase: self.leader_phase.as_ref().is_some_and(|told| {
-                self.leader.as_ref() == Some(&told.leader) && told.term == self.hard.term
+            leader_phase: self.leader_phase.as_ref().and_then(|told| {
+                let is_present = told.term == self.hard.term;
+                (is_present && self.leader.as_ref() == Some(&told.leader)).then_some(told.phase)
             }),
             phase: self.phase,
             term: self.hard.term,
+            won_term,
             state: self.hard.state.clone(),
             released_claim: match &self.hard.state.claim {
                 Claim::Held(held) => self.has_released(held).then_some(held.epoch),
@@ -299,6 +303,12 @@ impl Node {
 }
 
 impl Snapshot {
+    /// Returns whether the leader has released and demoted. It extends no role then (G4).
+    pub fn is_leader_idle(&self) -> bool {
+        let leads = self.standing == Standing::Leader;
+        (if leads { Some(self.phase) } else { self.leader_phase }) == Some(Phase::Idle)
+    }
+
     /// Returns the voters without a number of [`Criterion::Script`], which is therefore left out. Only
     /// the leader knows them.
     pub fn unscored(&self) -> Vec<&NodeId> {

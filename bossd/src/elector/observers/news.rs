@@ -149,6 +149,8 @@ impl Editor {
         if let Some(heartbeat) = &heartbeat
             && known != Some(version)
             && !snapshot.state.is_unborn()
+            // The disk of the leader may still refuse it, and an observer takes no version back.
+            && snapshot.committed != Some(false)
             && (voters() != self.voters || self.state_at.plus(BETWEEN_TWO).over_when_either(now))
             && let Some(part) = part(&state(heartbeat, snapshot))
         {
@@ -222,7 +224,7 @@ fn encoded(frame: &Frame) -> Option<Arc<[u8]>> {
 fn leader(cluster: ClusterId, snapshot: &Snapshot) -> Option<Envelope> {
     let from = snapshot.leader.clone()?;
     let leads = snapshot.standing == Standing::Leader;
-    if !leads && (snapshot.promise_left == Span::ZERO || !snapshot.knows_leader_phase) {
+    if !leads && (snapshot.promise_left == Span::ZERO || snapshot.leader_phase.is_none()) {
         // It has been silent for too long, or has only sent its state so far. A guess at its phase would
         // replace what the observers know from their other member.
         return None;
@@ -236,13 +238,16 @@ fn leader(cluster: ClusterId, snapshot: &Snapshot) -> Option<Envelope> {
             Claim::Held(held) if leads && held.node == from && snapshot.phase.has_permit() => {
                 (snapshot.phase, Some(held.epoch))
             }
+            _ if snapshot.is_leader_idle() => (Phase::Idle, None),
             _ => (Phase::Waiting, None),
         },
     };
     // The version would make each new state a new heartbeat.
     let (version, promise) = (Version::default(), snapshot.state.timing.promise());
     let message = Message::Heartbeat { seq: 0, version, promise, phase, epoch, permit: None };
-    Some(Envelope { cluster, from, incarnation, term: snapshot.term, message })
+    // An observer that took a term which nobody wins would ignore the winner of a lower one.
+    let term = snapshot.won_term.unwrap_or(snapshot.term);
+    Some(Envelope { cluster, from, incarnation, term, message })
 }
 
 fn state(heartbeat: &Envelope, snapshot: &Snapshot) -> Frame {
@@ -282,14 +287,41 @@ fn presence(picture: &Picture) -> PresenceReport {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::elector::view::explain::tests::snapshot;
+    use crate::clock;
+    use crate::elector::view::explain::tests::{background, snapshot};
 
     #[test]
     fn a_follower_tells_of_its_leader_only_after_a_heartbeat() {
         let mut snapshot = super::super::tests::picture(7).snapshot.clone();
         assert!(leader(ClusterId(1), &snapshot).is_some());
-        (snapshot.boss, snapshot.acting_leader, snapshot.knows_leader_phase) = (None, None, false);
+        (snapshot.boss, snapshot.acting_leader, snapshot.leader_phase) = (None, None, None);
         assert_eq!(leader(ClusterId(1), &snapshot), None);
+    }
+
+    /// Returns the view of alpha, which leads.
+    fn of_leader() -> Snapshot {
+        let follower = super::super::tests::picture(7).snapshot.clone();
+        let (me, won_term) = (NodeId::new("alpha"), Some(follower.term));
+        Snapshot { me, won_term, standing: Standing::Leader, committed: Some(true), ..follower }
+    }
+
+    #[test]
+    fn a_leader_that_refreshes_tells_the_term_that_it_has_won() {
+        let won = of_leader().term;
+        let refreshing = Snapshot { term: won.next().next(), ..of_leader() };
+        assert_eq!(leader(ClusterId(1), &refreshing).expect("it leads").term, won);
+    }
+
+    #[test]
+    fn a_leader_passes_on_a_version_only_when_it_is_committed() {
+        let mut editor = Editor::default();
+        let mut has_state = |committed| {
+            let (now, snapshot) = (clock::now(), Snapshot { committed, ..of_leader() });
+            editor.edit(now, &background(Ok(())).paint(now, snapshot, Vec::new()));
+            editor.last().state.is_some()
+        };
+        assert!(!has_state(Some(false)));
+        assert!(has_state(Some(true)));
     }
 
     #[test]
@@ -304,11 +336,11 @@ mod tests {
         Arc::make_mut(&mut snapshot.state).members = members;
         (snapshot.me, snapshot.standing) = (held.node, Standing::Leader);
         (snapshot.boss, snapshot.acting_leader) = (None, None);
-        for own in [Phase::Promoting, Phase::Demoting, Phase::Waiting] {
+        for own in [Phase::Promoting, Phase::Demoting, Phase::Waiting, Phase::Idle] {
             snapshot.phase = own;
             let told = leader(ClusterId(1), &snapshot).expect("it leads").message;
             let Message::Heartbeat { phase, epoch, .. } = told else { panic!("{told:?}") };
-            assert_eq!((phase, epoch), (own, (own != Phase::Waiting).then_some(held.epoch)));
+            assert_eq!((phase, epoch), (own, own.has_permit().then_some(held.epoch)));
         }
     }
 }

@@ -28,7 +28,7 @@ pub use self::readiness::ExecutorLife;
 use super::chronicle::{Chronicle, Sight};
 use super::copy_on_write::CopyOnWrite;
 use super::member_log::MemberLog;
-use super::roles::ShortRoles;
+use super::roles::{IdleLeader, ShortRoles};
 use super::saved_history::{SavedHistory, SavedTimes};
 use super::store_status::StoreFacts;
 use crate::elector::loop_gap::LoopGaps;
@@ -200,6 +200,7 @@ pub struct Background {
     pub(in crate::elector) observers: Observers,
     addresses: CopyOnWrite<VirtualAddresses>,
     pub(in crate::elector) short_roles: ShortRoles,
+    idle_leader: IdleLeader,
     /// What this node knows of the member that is a store; `None` if it does not ask it.
     pub(in crate::elector) store: Option<StoreFacts>,
 }
@@ -251,6 +252,7 @@ impl Background {
             observers: Observers::None,
             addresses: CopyOnWrite::default(),
             short_roles: ShortRoles::default(),
+            idle_leader: IdleLeader::default(),
             store: None,
         }
     }
@@ -409,6 +411,7 @@ impl Background {
             self.chronicle.look_at_store(now, &snapshot, &store.view);
         }
         self.lagging.look(now, &snapshot);
+        self.idle_leader.look(now, &snapshot);
         // A voter forgets a silent leader when it asks for votes. An observer never does that.
         let me = snapshot.state.members.find(&snapshot.me);
         if me.is_some_and(|me| !me.kind.votes()) && snapshot.promise_left == Span::ZERO {

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use control::model::{Alarm, Kind, Level, Member, Role, Status};
-use election::{Moment, RoleRule, Span, Timing, sizes};
+use election::{ClusterState, Moment, RoleRule, Snapshot, Span, Timing, sizes};
 
 use super::versions::FIRST;
 use super::votes::CANNOT_WRITE;
@@ -82,11 +82,34 @@ pub(super) fn waits_for(status: &Status) -> String {
         let text = "no role is given while all voters are drained; `bossctl undrain` ends that";
         (!status.members.iter().any(can_be_boss)).then(|| text.to_owned())
     };
-    ending.or_else(all_drained).unwrap_or_else(|| {
+    let without_successor = || {
+        let has_given_up =
+            |it: &&Member| it.leader && (it.held_off.is_some() || it.drained.is_some());
+        let name =
+            &status.members.iter().find(has_given_up).filter(|_| status.boss.is_none())?.name;
+        Some(format!("{name} has given up the job and finds no successor; see `bossctl explain`"))
+    };
+    ending.or_else(all_drained).or_else(without_successor).unwrap_or_else(|| {
         "the leader has not shared out the roles yet, or bossd on some members is too old for them or \
          does not respond"
             .to_owned()
     })
+}
+
+/// Since when the leader has extended no role, because it has released and nobody follows it (G4).
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct IdleLeader(Option<Moment>);
+
+impl IdleLeader {
+    pub(super) fn look(&mut self, now: Moment, snapshot: &Snapshot) {
+        self.0 = snapshot.is_leader_idle().then(|| self.0.unwrap_or(now));
+    }
+
+    /// G6: returns whether the roles of all members have ended, although the state still has them.
+    pub(super) fn have_roles_ended(self, now: Moment, state: &ClusterState) -> bool {
+        let wait = state.timing.role_wait().max(state.roles.patience);
+        self.0.is_some_and(|since| since.plus(wait).over_when_both(now))
+    }
 }
 
 /// Roles that have too few members, and since when.

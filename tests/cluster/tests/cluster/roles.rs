@@ -11,15 +11,15 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use bossctl::playground::cluster::Plan;
-use control::interface::Resign;
-use control::model::{Member, Status};
+use control::interface::{Clear, Resign};
+use control::model::{Alarm, Kind, Member, Status};
 use harness::{Bed, Seen, http, until};
 use nix::sys::signal::{Signal, kill};
 
 use crate::apply::changed;
 use crate::hooks_under_fire::{ctl, wrote};
 use crate::reloading::reload;
-use crate::steps::{drain, undrain, with_long_window};
+use crate::steps::{all_say, drain, undrain, with_long_window};
 use crate::tasks::{TASK, worker};
 use crate::{three, with_script};
 
@@ -200,6 +200,29 @@ fn a_drain_waits_for_the_end_of_the_task_of_a_role() {
     assert_eq!(ctl(&bed, other, &["pause"]).0, Some(0));
     let (status, said) = ctl(&bed, other, &["drain", "--wait", &name]);
     assert!(status == Some(0) && task.has_ended(), "{status:?}: {said}");
+}
+
+#[test]
+fn the_status_shows_that_the_roles_have_ended_while_a_boss_finds_no_successor() {
+    let mut plan = plan();
+    plan.election = plan.election.replace("hold-off = \"5s\"", "hold-off = \"5m\"");
+    (plan.members[1].kind, plan.members[2].kind) = (Kind::Observer, Kind::Observer);
+    let mut bed = Bed::start(&plan);
+    let first = bed.boss();
+    let holder = green(&mut bed, None);
+    told(&bed, holder, "green");
+    bed.client(0).resign(&Resign { force: Some(true) }).expect("it is forced");
+    told(&bed, holder, "none");
+    all_say(&mut bed, "that no member has a role, and why", |status| {
+        let says_why = |alarm: &Alarm| alarm.text.contains("has given up the job");
+        status.members.iter().all(|member| member.role.is_none())
+            && status.alarms.iter().any(says_why)
+    });
+    bed.client(0).clear(&Clear { node: Some("alpha".to_owned()) }).expect("it is held off");
+    let second = bed.boss_after(&first);
+    let holder = green(&mut bed, None);
+    told(&bed, holder, "green");
+    bed.judge(Some(&second));
 }
 
 #[test]

@@ -138,6 +138,10 @@ impl Background {
             store: None,
             alarm: None,
         };
+        // An attached observer gives itself its role.
+        if !shown.is_attached() && self.idle_leader.have_roles_ended(now, &snapshot.state) {
+            shown.role = None;
+        }
         if member.address.is_store() {
             store_status::complete(&mut shown, self.store.as_ref(), snapshot);
         }
