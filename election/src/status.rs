@@ -305,8 +305,11 @@ impl Node {
 impl Snapshot {
     /// Returns whether the leader has released and demoted. It extends no role then (G4).
     pub fn is_leader_idle(&self) -> bool {
-        let leads = self.standing == Standing::Leader;
-        (if leads { Some(self.phase) } else { self.leader_phase }) == Some(Phase::Idle)
+        if self.standing == Standing::Leader {
+            return self.phase == Phase::Idle;
+        }
+        // A silent leader may have a successor by now.
+        self.leader_phase == Some(Phase::Idle) && self.promise_left > Span::ZERO
     }
 
     /// Returns the voters without a number of [`Criterion::Script`], which is therefore left out. Only

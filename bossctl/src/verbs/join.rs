@@ -72,8 +72,8 @@ fn next_steps(dir: &Path) -> String {
         None => {
             let config = dir.join("cluster.toml").display().to_string();
             format!(
-                "Next: set the directories of this bossd in [node] of node.toml beside it, then \
-                 run\n  bossd --check {config}\n  bossd --config {config}\n"
+                "Next: set the directories of this bossd in [node] and [hooks] of node.toml beside \
+                 it, then run\n  bossd --check {config}\n  bossd --config {config}\n"
             )
         }
     }

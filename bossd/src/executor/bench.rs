@@ -82,7 +82,7 @@ impl Bench {
     }
 
     /// Makes the file that of a server that has joined: it calls the server an observer for ever.
-    pub(super) fn as_joined(self) -> Self {
+    pub(super) fn joined(self) -> Self {
         let members = "kind = \"observer\"\n[[member]]\nname = \"beta\"\n\
                        address = \"127.0.0.1:26772\"\n";
         Self { members, ..self }

@@ -87,7 +87,7 @@ pub fn check(config: &Config) -> Result<Option<String>, String> {
         return Ok(None);
     };
     match check_place(config, &files, &place) {
-        Err(why) if !settings_copy::may_be_boss(config) => {
+        Err(why) if !settings_copy::has_vote(config) => {
             Ok(Some(format!("{why}. This server needs that only before it gets a vote")))
         }
         result => result,
@@ -326,7 +326,7 @@ mod tests {
 
     /// Its file calls it an observer for ever, so only the copy of the cluster's settings tells its kind.
     #[test]
-    fn a_server_that_has_joined_needs_the_program_of_the_store_as_soon_as_it_is_a_voter() {
+    fn a_server_that_hjoined_needs_the_program_of_the_store_as_soon_as_it_is_a_voter() {
         let directory = tempfile::tempdir().expect("a directory");
         let members = |kind: &str| {
             format!(
@@ -348,7 +348,9 @@ mod tests {
         assert!(warning.contains("/nowhere/store") && warning.contains("a vote"), "{warning}");
         assert_eq!(present.check(&config), Ok(()));
 
-        fs::write(copy, format!("# cluster 7\n{}", members("voter"))).expect("ours");
+        fs::write(&copy, format!("# cluster 7\n{}", members("witness"))).expect("ours");
+        assert!(check(&config).is_err());
+        fs::write(&copy, format!("# cluster 7\n{}", members("voter"))).expect("ours");
         for why in [check(&config).err(), present.check(&config).err()] {
             assert!(why.is_some_and(|why| why.starts_with("/nowhere/store")));
         }

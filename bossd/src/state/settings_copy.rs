@@ -86,6 +86,12 @@ pub fn may_be_boss(config: &config::Config) -> bool {
     config.may_be_boss() || present(config).is_some_and(|it| it.has_voter(&config.node.name))
 }
 
+/// The same for a vote, which a witness has too.
+pub fn has_vote(config: &config::Config) -> bool {
+    let votes = |cluster: &ClusterConfig| cluster.state.members.has_vote(&config.node.name);
+    votes(&config.cluster) || present(config).as_ref().is_some_and(votes)
+}
+
 /// Writes the copy durably, unless the file has this text already.
 pub fn write(certificate: &Path, text: &str) -> io::Result<()> {
     let file = path(certificate);

@@ -162,6 +162,23 @@ mod tests {
     }
 
     #[test]
+    fn the_roles_have_ended_when_a_leader_that_is_heard_was_idle_for_long() {
+        let usual = crate::elector::view::explain::tests::snapshot();
+        let idle = Snapshot { leader_phase: Some(election::Phase::Idle), ..usual.clone() };
+        let silent = Snapshot { promise_left: Span::ZERO, ..idle.clone() };
+        let (start, wait) = (Moment::default(), usual.state.timing.role_wait());
+        let have_ended = |after: Span, then: &Snapshot| {
+            let mut leader = IdleLeader::default();
+            leader.look(start, &idle);
+            leader.look(start.plus(after), then);
+            leader.have_roles_ended(start.plus(after), &then.state)
+        };
+        assert!(have_ended(wait, &idle));
+        assert!(!have_ended(wait.part(2), &idle));
+        assert!(!have_ended(wait, &usual) && !have_ended(wait, &silent));
+    }
+
+    #[test]
     fn an_attached_observer_counts_the_roles_as_the_members_do() {
         let rules = [rule("green", Share::Count(1)), rule("red", Share::Rest)];
         let mut members = golden().members;

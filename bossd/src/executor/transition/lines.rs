@@ -107,7 +107,7 @@ pub(super) fn not_demoted(
              {pids:?}"
         ),
         Some(Survived::Unmount) => {
-            error!(boss_transition, message_id = journal::ESCALATION_FAILED, "{STILL_WRITES}")
+            error!(boss_transition, message_id = journal::ESCALATION_FAILED, "{STILL_WRITES}");
         }
         None => {}
     }
