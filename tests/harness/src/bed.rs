@@ -18,7 +18,7 @@ use nix::unistd::Pid;
 
 use crate::clock::{boot_ms, boot_ns};
 use crate::judge::{Effect, HOST_DIED, Line, judge, parse};
-use crate::{bossd, witness};
+use crate::{BROKEN, Standstills, bossd, witness};
 
 /// Plans voters of these names with profile `lan`. Each has a witness as its first hook: the
 /// witness's promote starts before every other effect, and its demote ends after all of them.
@@ -39,6 +39,7 @@ pub fn plan(names: &[&str]) -> Plan {
 pub struct Bed {
     cluster: Cluster,
     log: PathBuf,
+    standstills: Standstills,
 }
 
 /// The acting boss.
@@ -66,7 +67,7 @@ impl Bed {
     fn of(cluster: Result<Cluster, PlaygroundError>) -> Self {
         let cluster = cluster.unwrap_or_else(|error| panic!("{error}"));
         let log = cluster.dir().join("witness.log");
-        let bed = Self { cluster, log };
+        let bed = Self { cluster, log, standstills: Standstills::from_now() };
         bed.witness_into(&bed.log.clone());
         bed
     }
@@ -227,7 +228,7 @@ impl Bed {
     /// Judges what the witnesses wrote. `acting` is the current boss.
     pub fn judge(&self, acting: Option<&Acting>) -> Vec<Effect> {
         judge(&self.lines(), acting.map(|acting| acting.name.as_str()))
-            .unwrap_or_else(|violation| panic!("{violation}"))
+            .unwrap_or_else(|violation| panic!("{BROKEN}: {violation}"))
     }
 
     /// Waits until a node's log contains this text, and returns the line.
@@ -369,6 +370,7 @@ impl Drop for Bed {
         }
         let witnessed = fs::read_to_string(&self.log).unwrap_or_default();
         eprintln!("--- what the witnesses wrote:\n{witnessed}");
+        self.standstills.report(&witnessed);
     }
 }
 

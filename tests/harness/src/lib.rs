@@ -15,6 +15,7 @@ pub mod observers;
 pub mod programs;
 pub mod python;
 mod stalling;
+mod standstills;
 mod steering;
 pub mod store;
 
@@ -25,3 +26,4 @@ pub use crowd::Crowd;
 pub use judge::{Edge, Line};
 pub use lease::renewals;
 pub use stalling::StallingDisk;
+pub use standstills::{BROKEN, Standstills};

@@ -4,7 +4,7 @@
 use std::fs::{self, OpenOptions};
 use std::io::Write;
 
-use harness::{Bed, until};
+use harness::{BROKEN, Bed, until};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
@@ -74,7 +74,7 @@ fn the_daemon_of_a_task_ends_with_the_worker_and_with_both_processes() {
             let log = fs::read_to_string(files.with_extension("log")).ok()?;
             (log.lines().count() >= count).then_some(log)
         });
-        assert!(!log.contains("twice"), "{log}");
+        assert!(!log.contains("twice"), "{BROKEN}: {log}");
         log.lines().count()
     };
     let (boss, count) = (bed.boss(), runs(1));

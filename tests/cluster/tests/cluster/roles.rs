@@ -13,7 +13,7 @@ use std::process::Command;
 use bossctl::playground::cluster::Plan;
 use control::interface::{Clear, Resign};
 use control::model::{Alarm, Kind, Member, Status};
-use harness::{Bed, Seen, http, until};
+use harness::{BROKEN, Bed, Seen, http, until};
 use nix::sys::signal::{Signal, kill};
 
 use crate::apply::changed;
@@ -84,7 +84,7 @@ impl Task {
     }
 
     fn judge(&self) {
-        assert!(!self.log().contains("twice"), "{}", self.log());
+        assert!(!self.log().contains("twice"), "{BROKEN}: {}", self.log());
     }
 }
 

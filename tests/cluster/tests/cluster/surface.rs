@@ -12,7 +12,7 @@ use control::history::History;
 use control::hooks::{Hooks, Plan};
 use control::interface::Resign;
 use harness::clock::boot_ms;
-use harness::{Bed, bossctl, until};
+use harness::{BROKEN, Bed, bossctl, until};
 use nix::sys::signal::{Signal, kill};
 use serde_json::Value;
 
@@ -221,7 +221,10 @@ fn no_two_files_say_master_at_once_while_the_boss_resigns_again_and_again() {
                 let others = (0..3).filter(|it| *it != one && master(&files[*it]).is_some());
                 let others: Vec<_> = others.collect();
                 let still = before.is_some() && master(&files[one]) == before;
-                assert!(!still || others.is_empty(), "{one} and {others:?} both say MASTER");
+                assert!(
+                    !still || others.is_empty(),
+                    "{BROKEN}: {one} and {others:?} both say MASTER"
+                );
             }
             (0..3).find(|index| *index != boss.index && master(&files[*index]).is_some())
         });

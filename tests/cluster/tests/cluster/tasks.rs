@@ -7,7 +7,7 @@ use std::fs::{self, OpenOptions};
 use std::io::Write;
 
 use control::interface::Switchover;
-use harness::{Bed, until};
+use harness::{BROKEN, Bed, until};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
@@ -66,7 +66,7 @@ fn a_task_has_ended_on_one_node_before_it_runs_on_another() {
     kill(executor, Signal::SIGKILL).expect("ours");
     let third = bed.boss_after(&second);
     runs_on(&third.name, count);
-    assert!(!lines().contains("twice"), "{}", lines());
+    assert!(!lines().contains("twice"), "{BROKEN}: {}", lines());
     bed.judge(Some(&third));
 }
 

@@ -6,7 +6,7 @@ use std::io::Write;
 use std::sync::{Mutex, PoisonError};
 
 use control::interface::Switchover;
-use harness::{Bed, until};
+use harness::{BROKEN, Bed, until};
 use nix::sys::signal::{Signal, kill};
 
 use super::worker;
@@ -56,7 +56,7 @@ fn never_runs_twice(rounds: usize, prefix: &str, end: impl Fn(&mut Bed)) {
             let log = fs::read_to_string(copy.with_extension("log")).ok()?;
             (log.matches("runs").count() > round).then_some(log)
         });
-        assert!(!log.contains("twice"), "it has escaped in round {round}");
+        assert!(!log.contains("twice"), "{BROKEN}: it has escaped in round {round}");
     }
 }
 

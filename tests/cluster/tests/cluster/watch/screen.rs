@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Output};
 
-use harness::until;
+use harness::{Standstills, until};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
@@ -12,6 +12,7 @@ use nix::unistd::Pid;
 pub(crate) struct Screen {
     /// The working directory of the program.
     pub(crate) home: tempfile::TempDir,
+    standstills: Standstills,
 }
 
 impl Screen {
@@ -21,7 +22,8 @@ impl Screen {
             println!("SKIPPED {test}: tmux is not there");
             return None;
         }
-        Some(Self { home: tempfile::tempdir().expect("a directory") })
+        let home = tempfile::tempdir().expect("a directory");
+        Some(Self { home, standstills: Standstills::from_now() })
     }
 
     /// Runs a command line, which begins with the variables of its environment.
@@ -124,6 +126,9 @@ impl Screen {
 
 impl Drop for Screen {
     fn drop(&mut self) {
+        if std::thread::panicking() {
+            self.standstills.report("");
+        }
         // This sends SIGHUP to the program if it still runs.
         drop(tmux(self.home.path(), &["kill-server"]));
     }
