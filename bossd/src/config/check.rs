@@ -139,6 +139,7 @@ fn check(
     let files = files.map(|source| source.path.clone()).collect();
     let (node, hooks) = (node?, hooks?);
     Some(Config {
+        score_program: cluster.state.policy.script.clone(),
         files,
         cluster,
         node,

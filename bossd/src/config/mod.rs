@@ -113,6 +113,8 @@ pub struct Config {
     pub addresses: Vec<AddressConfig>,
     /// What must work, so that this server can be boss.
     pub checks: Vec<CheckConfig>,
+    /// The program of `prefer`. Each server takes it from its own file, also at a reload.
+    pub score_program: Option<String>,
     /// Programs that run while this server is boss, or is not, and those that read the pipes of
     /// `keepalived`.
     pub tasks: Vec<TaskConfig>,

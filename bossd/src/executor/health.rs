@@ -59,7 +59,7 @@ impl ServerHealth {
         // The worker may start a check anew, with another timeout.
         self.due.clear();
         self.interfaces.set_config(config);
-        if config.cluster.state.policy.script.is_none() {
+        if config.score_program.is_none() {
             self.score = None;
         }
         self.arrange(clock::now());

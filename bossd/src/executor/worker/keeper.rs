@@ -67,7 +67,7 @@ impl WorkerJob {
         let is_work = |kind: &CheckKind| !matches!(kind, CheckKind::Interface(_));
         config.checks.iter().any(|check| is_work(&check.kind))
             || !config.tasks.is_empty()
-            || config.cluster.state.policy.script.is_some()
+            || config.score_program.is_some()
             || config::store_of(config).is_some_and(|address| address.starts_with(PROGRAM))
     }
 

@@ -32,7 +32,7 @@ struct Score {
 
 impl Work for Score {
     fn set_config(&mut self, config: &Rc<Config>) {
-        let path = config.cluster.state.policy.script.as_ref();
+        let path = config.score_program.as_ref();
         if self.asked.as_ref().map(|(asked, _)| asked) == path {
             return;
         }

@@ -5,9 +5,12 @@ use std::fs;
 use harness::{Acting, Bed, until};
 use nix::sys::signal::{Signal, kill};
 
+use crate::apply::changed;
 use crate::health_checks::worker;
+use crate::hooks_under_fire::ctl;
 use crate::keepalived::write_script;
-use crate::steps::{quick, whole};
+use crate::reloading::reload;
+use crate::steps::{quick, renewals, whole};
 
 /// All nodes share this path. Their workers know in whose directory they run.
 const LAG: &str = "#!/bin/sh\n\
@@ -26,6 +29,30 @@ fn scores(bed: &Bed, index: usize) -> Vec<Option<i64>> {
 fn next_after_the_loss_of(bed: &mut Bed, boss: &Acting) -> Acting {
     bed.host_dies(boss.index);
     bed.boss_after(boss)
+}
+
+#[test]
+fn a_program_that_is_added_in_a_running_cluster_counts_also_after_the_next_reload() {
+    let mut bed = Bed::start(&quick(&["alpha", "beta", "gamma"]));
+    bed.boss();
+    let program = bed.dir().join("lag");
+    write_script(&program, LAG);
+    let prefer = format!("[election]\nprefer = [\"script:{}\"]", program.display());
+    let file = changed(&bed, &[("[election]", &prefer)]);
+    for index in 0..3 {
+        fs::write(bed.node(index).dir.join("lag"), index.to_string()).expect("our own directory");
+        fs::copy(&file, bed.node(index).config()).expect("ours");
+        assert!(reload(&bed, index).taken);
+    }
+    let (status, said) = ctl(&bed, 0, &["apply", "--yes", &file.display().to_string()]);
+    assert_eq!(status, Some(0), "{said}");
+    let known = [Some(0), Some(1_000), Some(2_000)];
+    until("the numbers of all servers", || (scores(&bed, 0) == known).then_some(()));
+    // A worker does not send the same number again.
+    assert!(reload(&bed, 0).taken);
+    let boss = bed.boss();
+    renewals(&mut bed, &boss, 3);
+    assert_eq!(scores(&bed, 0), known);
 }
 
 #[test]

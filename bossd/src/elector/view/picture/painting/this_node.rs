@@ -91,7 +91,7 @@ impl Background {
         if !is_compared || state.policy.script.is_none() || snapshot.facts.health.score.is_some() {
             return None;
         }
-        let program = self.config.cluster.state.policy.script.as_ref()?;
+        let program = self.config.score_program.as_ref()?;
         Some(format!(
             "{program} has given no number, so `prefer` leaves it out on all servers: `journalctl -u \
              bossd` on {me} shows why"
@@ -169,7 +169,7 @@ mod tests {
         snapshot.state = std::sync::Arc::new(state);
         assert_eq!(background.no_score(&snapshot), None, "the file of this server has none");
         let mut config = background.config().clone();
-        config.cluster.state.policy.script = Some("/usr/bin/lag".to_owned());
+        config.score_program = Some("/usr/bin/lag".to_owned());
         let background = Background { config: std::sync::Arc::new(config), ..background };
         let told = background.no_score(&snapshot).expect("it has printed nothing");
         assert!(told.starts_with("/usr/bin/lag has given no number"), "{told}");
