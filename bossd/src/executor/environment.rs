@@ -99,6 +99,8 @@ impl Environment {
         stamp::remove();
         become_subreaper().map_err(system("becoming the subreaper of the hooks' processes"))?;
         let (network, network_news) = Network::new(config.node.realtime);
+        // A clean-up has the interfaces in its record.
+        let network = if is_clean_up { network } else { network.with_present_address(&config) };
         network.configure(NetworkConfig::of(&config)).map_err(system("starting a thread"))?;
         let mut lock = lock::take(&config.node.run_directory)?;
         if is_clean_up {

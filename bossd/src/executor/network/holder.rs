@@ -28,8 +28,8 @@ use news::InterfaceState;
 
 pub(super) struct Holder {
     host: HostFiles,
-    /// This member's own address.
-    own: Option<IpAddr>,
+    /// This member's own addresses. The first one that an interface has counts.
+    own: Vec<IpAddr>,
     addresses: Vec<BossAddress>,
     /// The interfaces of `[[check]]`.
     checked: Vec<String>,
@@ -113,7 +113,7 @@ impl Holder {
     pub(super) fn new(host: HostFiles) -> Self {
         Self {
             host,
-            own: None,
+            own: Vec::new(),
             addresses: Vec::new(),
             checked: Vec::new(),
             interfaces: BTreeMap::new(),

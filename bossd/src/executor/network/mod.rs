@@ -28,13 +28,14 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, mpsc};
 
 use control::model::VirtualAddress;
-use election::{Address, Epoch, Moment};
+use election::{Address, Epoch, Moment, NodeId};
 use nix::sys::eventfd::{EfdFlags, EventFd};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::sync::oneshot;
 
 use self::neighbours::Neighbours;
-use crate::config::{AddressConfig, CheckKind, Config, VirtualIp};
+use crate::config::{AddressConfig, CheckKind, ClusterConfig, Config, VirtualIp};
+use crate::state::settings_copy;
 
 pub(crate) use check::check;
 
@@ -50,6 +51,8 @@ pub(super) struct Network {
     permit: Arc<PermitEnd>,
     news: UnboundedSender<NetworkNews>,
     is_realtime: bool,
+    /// The result of [`present_address`] at the start. Another one needs a restart.
+    present_address: Option<IpAddr>,
 }
 
 /// The way to the running thread.
@@ -73,8 +76,8 @@ pub(super) struct NetworkConfig {
     pub(super) addresses: Vec<AddressConfig>,
     /// The interfaces of `[[check]]`.
     pub(super) interfaces: Vec<String>,
-    /// This member's own address, unless it is a host name.
-    pub(super) own: Option<IpAddr>,
+    /// This member's own addresses, except for host names: in the running cluster, then in the file.
+    pub(super) own: Vec<IpAddr>,
 }
 
 /// An order to the thread.
@@ -134,7 +137,13 @@ impl Network {
     /// Creates a handle without a thread, and the channel for the thread's news.
     pub(super) fn new(is_realtime: bool) -> (Self, UnboundedReceiver<NetworkNews>) {
         let (news, receiver) = unbounded_channel();
-        (Self { link: Arc::default(), permit: Arc::default(), news, is_realtime }, receiver)
+        let (link, permit) = (Arc::default(), Arc::default());
+        (Self { link, permit, news, is_realtime, present_address: None }, receiver)
+    }
+
+    /// Reads the address that the running cluster has for this member. This waits for a disk.
+    pub(super) fn with_present_address(self, config: &Config) -> Self {
+        Self { present_address: present_address(config), ..self }
     }
 
     /// Sets the configuration. Starts the thread if it has something to do.
@@ -142,7 +151,7 @@ impl Network {
         if self.link.get().is_some() || config.has_work() {
             let addresses = config.addresses.iter().flat_map(|section| &section.addresses);
             self.start(addresses.map(|address| address.ip).collect())?;
-            self.send(NetworkOrder::Configure(config));
+            self.send(NetworkOrder::Configure(config.preferring(self.present_address)));
         }
         Ok(())
     }
@@ -278,16 +287,31 @@ impl NetworkConfig {
                 None
             }
         });
-        let me = config.cluster.state.members.find(&config.node.name);
-        let own = me.and_then(|me| match &me.address {
-            Address::Ip(address) => Some(address.ip()),
-            Address::Host(..) | Address::Store(_) => None,
-        });
+        let own = Vec::from_iter(address_of(&config.node.name, &config.cluster));
         Self { addresses: config.addresses.clone(), interfaces: interfaces.collect(), own }
+    }
+
+    fn preferring(mut self, own: Option<IpAddr>) -> Self {
+        self.own.splice(..0, own);
+        self.own.dedup();
+        self
     }
 
     fn has_work(&self) -> bool {
         !self.addresses.is_empty() || !self.interfaces.is_empty()
+    }
+}
+
+/// Returns the address of this member in the copy of the cluster's settings. `member set-address` changes
+/// no cluster.toml.
+fn present_address(config: &Config) -> Option<IpAddr> {
+    address_of(&config.node.name, &settings_copy::present(config)?)
+}
+
+fn address_of(member: &NodeId, cluster: &ClusterConfig) -> Option<IpAddr> {
+    match &cluster.state.members.find(member)?.address {
+        Address::Ip(address) => Some(address.ip()),
+        Address::Host(..) | Address::Store(_) => None,
     }
 }
 

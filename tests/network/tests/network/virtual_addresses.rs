@@ -56,6 +56,28 @@ fn a_virtual_address_that_something_removes_is_back_within_100_ms() {
     assert_eq!(service.judge(Some(&boss)).len(), 1, "the boss has stayed");
 }
 
+/// `member set-address` leaves the old address in cluster.toml. These hosts have no default route.
+#[test]
+fn the_default_interface_is_that_of_the_address_that_the_cluster_has_for_the_member() {
+    if !allowed() {
+        return;
+    }
+    let mut service = Service::start(&service_plan(1, ""));
+    let first = service.boss();
+    let (config, copy) = (service.node(0).config(), service.node(0).dir.join("tls/node.cluster"));
+    until("the copy of the settings", || copy.exists().then_some(()));
+    let present = service.status_of(0).members[0].address.clone();
+    service.node(0).stop();
+    assert!(service.gone(0).expect("ended").success());
+    let text = fs::read_to_string(&config).expect("our own file");
+    assert!(text.contains(&present), "{text}");
+    fs::write(&config, text.replace(&present, "198.51.100.9:26770")).expect("our own file");
+    service.start_node(0).expect("started");
+    let second = service.boss_after(&first);
+    assert!(service.lan().host(0).addresses().expect("our own host").contains(&SHARED.into()));
+    service.judge(Some(&second));
+}
+
 #[test]
 fn an_address_of_a_reload_is_set_when_its_interface_appears() {
     if !allowed() {

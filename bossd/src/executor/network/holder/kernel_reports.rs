@@ -1,6 +1,7 @@
 //! Handles what the kernel reports: the results of steps, lists, and messages about changes.
 
 use std::collections::BTreeSet;
+use std::net::IpAddr;
 
 use election::{Moment, Span};
 use nix::errno::Errno;
@@ -170,7 +171,7 @@ impl Holder {
 
     fn concerns(&self, found: &FoundAddress) -> bool {
         let ip = found.address.ip;
-        self.own == Some(ip) || self.addresses.iter().any(|one| one.address.ip == ip)
+        self.own.contains(&ip) || self.addresses.iter().any(|one| one.address.ip == ip)
     }
 
     /// Finds the interface of each address. From the beginning of a promote on, an address stays
@@ -187,7 +188,8 @@ impl Holder {
 
     /// Returns the interface that has this member's own address, or else that of the default route.
     fn usual_interface(&self) -> Option<String> {
-        let own = self.found.iter().find(|found| Some(found.address.ip) == self.own);
+        let find = |own: &IpAddr| self.found.iter().find(|found| found.address.ip == *own);
+        let own = self.own.iter().find_map(find);
         let interface = own.and_then(|own| self.interfaces.get(&own.interface));
         interface.map(|it| it.name.clone()).or_else(self.host.default_route)
     }

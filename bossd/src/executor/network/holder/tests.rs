@@ -104,7 +104,7 @@ fn an_address_whose_change_the_kernel_refuses_is_still_removed() {
 #[test]
 fn addresses_without_an_interface_follow_the_own_address_after_a_demote() {
     let mut host = Host::with(ALONE);
-    let own = Some(IpAddr::from([192, 0, 2, 1]));
+    let own = vec![IpAddr::from([192, 0, 2, 1])];
     host.order(NetworkOrder::Configure(NetworkConfig { own, ..config(ALONE, None) }));
     let places = host.prepare().expect("eth0 has the own address");
     assert_eq!(host.set(3, places), Ok(()));
@@ -336,11 +336,12 @@ fn another_host_that_answers_for_the_address_is_named_until_it_stops() {
 fn an_address_without_an_interface_goes_where_the_own_address_is() {
     let place = |own: &str| {
         let mut host = Host::with(&[]);
-        let own = own.parse().ok();
+        let own = own.split(' ').filter_map(|own| own.parse().ok()).collect();
         host.order(NetworkOrder::Configure(NetworkConfig { own, ..config(ALONE, None) }));
         host.prepare().map(|places| places[0].interface.clone())
     };
     assert_eq!(place("192.0.2.1").as_deref(), Ok("eth0"));
+    assert_eq!(place("203.0.113.9 192.0.2.1").as_deref(), Ok("eth0"), "one of them is outdated");
     assert_eq!(place("a host name").as_deref(), Ok("eth1"), "that of the default route");
     let mut host = Host::with(&[]);
     host.order(NetworkOrder::Configure(config(ALONE, Some("eth7"))));
