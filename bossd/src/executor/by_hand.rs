@@ -131,7 +131,7 @@ pub fn run(path: &Path) -> u8 {
     let marker = MarkerFile::new(&directory);
     let epoch = match marker.read() {
         Marker::Acting { epoch, .. } => epoch,
-        Marker::Unreadable => own_claim(&config).unwrap_or_default(),
+        Marker::Unreadable => own_claim(&config).unwrap_or_default().epoch,
         Marker::Idle { .. } | Marker::Missing => {
             print(&format!(
                 "As far as bossd knows, nothing is active on {node}: there is nothing to declare."

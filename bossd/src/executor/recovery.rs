@@ -30,7 +30,6 @@ pub(super) async fn daemon(environment: Environment) -> Result<Daemon, ExecutorE
     let config = environment.config.clone();
     let marker = MarkerFile::new(&config.node.record_directory());
     let escalation = config.hooks.escalation_budget();
-    let fence = config.cluster.state.timing.fence;
     // The time that all of this takes counts as part of D.
     let begun = clock::now();
     let found = marker.read();
@@ -43,6 +42,9 @@ pub(super) async fn daemon(environment: Environment) -> Result<Daemon, ExecutorE
         _ if environment.is_clean_up => own_claim_in_time(&config).await,
         _ => own_claim(&config),
     };
+    // A command may have changed D since the file was written.
+    let fence = claim.and_then(|claim| claim.fence).unwrap_or(config.cluster.state.timing.fence);
+    let claim = claim.map(|claim| claim.epoch);
     let fence_end = match found {
         Marker::Acting { epoch, .. } => stand_in::fence_end(epoch),
         Marker::Idle { .. } | Marker::Missing | Marker::Unreadable => None,
@@ -150,24 +152,34 @@ fn create_marker(marker: &MarkerFile, machine: &Executor) -> io::Result<()> {
 }
 
 /// Returns the same as [`own_claim`], but waits only for a small part of D.
-async fn own_claim_in_time(config: &Config) -> Option<Epoch> {
+async fn own_claim_in_time(config: &Config) -> Option<OwnClaim> {
     let (config, patience) = (config.clone(), config.cluster.state.timing.fence.part(8));
     let directory = config.node.state_directory.clone();
     run_within(patience, move || own_claim(&config)).await.unwrap_or_else(|| {
         warn!("{}: not read within {patience}: its disk does not answer", directory.display());
-        Some(Epoch::default())
+        Some(OwnClaim::default())
     })
 }
 
-/// Returns the epoch that this node has claimed, according to its state file.
-pub(super) fn own_claim(config: &Config) -> Option<Epoch> {
-    directory::own_claim(&config.node.state_directory).unwrap_or_else(|error| {
-        // The elector will refuse to start with this state file, and says why in full. If the
-        // marker is missing too, it is unknown what the last run left. So this assumes a claim of
-        // an unknown epoch.
-        warn!("{error}");
-        Some(Epoch::default())
-    })
+/// What this node has claimed. The default is a claim of which nothing is known.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct OwnClaim {
+    pub(super) epoch: Epoch,
+    /// The D for which the next boss waits.
+    fence: Option<Span>,
+}
+
+/// Returns the claim of this node, according to its state file.
+pub(super) fn own_claim(config: &Config) -> Option<OwnClaim> {
+    match directory::own_claim(&config.node.state_directory) {
+        Ok(held) => held.map(|held| OwnClaim { epoch: held.epoch, fence: Some(held.fence) }),
+        Err(error) => {
+            // The elector will refuse to start with this state file, and says why in full. If the
+            // marker is missing too, it is unknown what the last run left.
+            warn!("{error}");
+            Some(OwnClaim::default())
+        }
+    }
 }
 
 #[cfg(test)]

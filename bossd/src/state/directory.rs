@@ -244,18 +244,17 @@ impl StateDir {
     }
 }
 
-/// The epoch of this node's claim in the state file under `path`, if it has one. The executor needs
+/// This node's claim in the state file under `path`, if it has one. The executor needs
 /// it at its start (X5). A directory without a state has no claim. Invalid state is an error, which
 /// the elector reports in full.
-pub fn own_claim(path: &Path) -> Result<Option<election::Epoch>, StateDirError> {
+pub fn own_claim(path: &Path) -> Result<Option<election::Held>, StateDirError> {
     let stored = match read(path) {
         Ok(stored) => stored,
         Err(StateDirError::Io { error, .. }) if error.kind() == io::ErrorKind::NotFound => None,
         Err(error) => return Err(error),
     };
     Ok(stored.and_then(|stored| {
-        let held = stored.hard.state.claim.held_by(&stored.node, stored.incarnation);
-        held.map(|held| held.epoch)
+        stored.hard.state.claim.held_by(&stored.node, stored.incarnation).cloned()
     }))
 }
 

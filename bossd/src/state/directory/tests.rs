@@ -320,7 +320,7 @@ fn an_own_claim_is_found_by_node_and_incarnation() {
             rho_ppm: 5_000,
         });
         dir.write(HardState { state: state.into(), ..bench.vote(&dir, 4) }).expect("writable");
-        assert_eq!(own_claim(&bench.path()).expect("readable"), found);
+        assert_eq!(own_claim(&bench.path()).expect("readable").map(|held| held.epoch), found);
     }
 }
 

@@ -10,6 +10,7 @@ use control::model::{Level, Status};
 use harness::{Acting, Bed, Seen, boot_ns, bossd, until};
 use nix::sys::signal::{Signal, kill};
 
+use crate::apply::changed;
 use crate::hooks_under_fire::{ctl, does, jobs, wrote};
 use crate::steps::with_long_window;
 use crate::{three, with_script};
@@ -237,6 +238,21 @@ fn a_demote_that_fails_after_a_reboot_can_be_declared_too() {
     let (status, said) = by_hand(&bed, boss.index);
     assert!(status == Some(0) && said.contains(&boss.epoch.to_string()), "{status:?} {said}");
     stuck(&mut bed, boss.index, false);
+}
+
+/// X5. The fence window in the file is outdated after `bossctl apply` with another one.
+#[test]
+fn the_demote_after_a_reboot_has_the_fence_window_of_the_claim() {
+    let mut bed = Bed::start(&with_long_window(jobs()));
+    let boss = bed.boss();
+    bed.host_dies(boss.index);
+    fs::remove_dir_all(bed.node(boss.index).dir.join("run")).expect("ours");
+    let outdated = changed(&bed, &[("fence-window = \"3s\"", "")]);
+    fs::copy(outdated, bed.node(boss.index).config()).expect("ours");
+    does(&bed, boss.index, "demote", "echo $BOSS_DEADLINE_MS >>\"$d/limits\"\n");
+    bed.start_node(boss.index).expect("started");
+    let limit = until("its demote", || wrote(&bed, boss.index, "limits").first()?.parse().ok());
+    assert!((1_000..=3_000_u64).contains(&limit), "{limit} ms; the profile has 800");
 }
 
 /// What was promoted is what demotes, so a hook that is disabled afterwards is still called.
