@@ -270,7 +270,7 @@ kinds! {
     STRANGER_REFUSED = "601619d90b3243d798747756008f927d";
     /// There are more connection attempts than bossd can handle.
     TURNED_AWAY = "13526e6d8d894e999663b80e690d825a";
-    /// This server is an observer but no member, and has no connection to one.
+    /// This server is an observer but no member, and cannot follow the cluster.
     DETACHED = "26c8908c8a864ecdb32b83b9917b8881";
     /// More observers than a member can serve want to attach.
     TOO_MANY_OBSERVERS = "5d81c49bfdde464ca8451ed95726fdd0";

@@ -25,14 +25,14 @@ use crate::elector::peers::{Frame, MAX_FRAME};
 use crate::elector::view::explain::tests::{background, snapshot};
 use crate::tls::authority::Authority;
 
-const PATIENCE: Duration = Duration::from_secs(20);
+pub(super) const PATIENCE: Duration = Duration::from_secs(20);
 
 /// A member that serves observers.
-struct Served {
+pub(super) struct Served {
     authority: Authority,
     address: SocketAddr,
     attached: Arc<Attached>,
-    pictures: watch::Sender<Option<Arc<Picture>>>,
+    pub(super) pictures: watch::Sender<Option<Arc<Picture>>>,
     /// The files of both sides.
     files: Vec<watch::Sender<TlsMaterial>>,
 }
@@ -45,8 +45,11 @@ pub(super) fn picture(epoch: u64) -> Arc<Picture> {
 /// The same, after these servers were removed.
 fn picture_without(epoch: u64, removed: &[&str]) -> Arc<Picture> {
     let mut state = (*snapshot().state).clone();
-    let members = state.members.iter().zip(1..).map(|((name, member), life)| {
-        (name.clone(), Member { incarnation: Some(Incarnation(life)), ..member.clone() })
+    let members = state.members.iter().zip(1_u16..).map(|((name, member), life)| {
+        // An observer may try each voter.
+        let address = Address::Ip((Ipv4Addr::LOCALHOST, life).into());
+        let incarnation = Some(Incarnation(life.into()));
+        (name.clone(), Member { incarnation, address, ..member.clone() })
     });
     let members: Vec<_> = members.collect();
     state.members = Members::new(members).expect("valid");
@@ -63,7 +66,7 @@ fn picture_without(epoch: u64, removed: &[&str]) -> Arc<Picture> {
 
 impl Served {
     /// Starts beta.
-    fn start() -> Self {
+    pub(super) fn start() -> Self {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("the loopback is up");
         listener.set_nonblocking(true).expect("ours");
         let mut served = Self {
@@ -103,7 +106,10 @@ impl Served {
     }
 
     /// Returns web-7, and the events for its driver.
-    fn follower(&mut self, following: Arc<Following>) -> (Follower, mpsc::Receiver<PeerEvent>) {
+    pub(super) fn follower(
+        &mut self,
+        following: Arc<Following>,
+    ) -> (Follower, mpsc::Receiver<PeerEvent>) {
         let (sender, events) = mpsc::channel(64);
         let state = Arc::new(self.file("web-7"));
         let listed = state.members.clone();
@@ -117,7 +123,7 @@ impl Served {
     }
 
     /// Introduces an observer, and returns its connection.
-    async fn attach(&mut self, name: &str) -> Result<TlsStream<TcpStream>, End> {
+    pub(super) async fn attach(&mut self, name: &str) -> Result<TlsStream<TcpStream>, End> {
         let own = self.own(name, 9);
         let material = own.tls.borrow().clone();
         let ids = own.ids(&material);

@@ -119,6 +119,13 @@ impl Merged {
         self.is_published.then_some((term.0, index))
     }
 
+    /// Returns whether members know a leader, but only of a term before that of this node's state. The
+    /// driver ignores such a leader.
+    pub fn is_ahead(&self) -> bool {
+        let terms = self.sources.values().filter_map(MemberNews::heartbeat).map(|(_, it)| it.term);
+        terms.max().is_some_and(|term| term < self.state.version.term)
+    }
+
     /// Returns whether the cluster has made this node a member. Then its connections have to end: the
     /// members refuse the next ones, and say what to do.
     pub fn is_listed(&self) -> bool {

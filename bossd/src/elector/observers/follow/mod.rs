@@ -3,6 +3,8 @@
 pub mod link;
 pub mod merged;
 pub mod places;
+#[cfg(test)]
+mod tests;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -34,6 +36,8 @@ const WAITING: usize = 64;
 const MOST_BEFORE_BEAT: usize = 1_024;
 /// How often an observer without a connection looks whether another attempt is due.
 const SOON: Span = Span::from_millis(100);
+/// A member that is late, or whose host is lost, names an earlier leader for less than this.
+const AHEAD: Span = Span::from_secs(30);
 
 /// What the status shows.
 #[derive(Debug, Default)]
@@ -44,6 +48,8 @@ pub struct Following(Mutex<Attachments>);
 struct Attachments {
     to: Vec<String>,
     trouble: Option<String>,
+    /// The state of this observer has been newer than the leader's for long.
+    is_ahead: bool,
 }
 
 impl Following {
@@ -58,9 +64,16 @@ impl Following {
         })
     }
 
-    /// Returns the problem if this observer is attached to no member.
+    /// Returns the problem if this observer is attached to no member, or cannot follow their leader.
     pub fn alarm(&self, me: &str) -> Option<Alarm> {
         let shown = self.lock().clone();
+        if shown.is_ahead && !shown.to.is_empty() {
+            let text = format!(
+                "{me} cannot follow the leader, because it has followed another cluster with this \
+                 name: restart bossd there with an empty state directory"
+            );
+            return Some(Alarm { level: Level::Degraded, text });
+        }
         let why = shown.trouble.as_deref().unwrap_or("its first attempt has no answer yet");
         let text = format!("{me} is {DETACHED}, and hears of no new boss: {why}");
         shown.to.is_empty().then_some(Alarm { level: Level::Degraded, text })
@@ -79,8 +92,8 @@ pub struct Follower {
     shown: Arc<Following>,
     places: Places,
     merged: Merged,
-    /// The voters in cluster.toml with their addresses, until a member has sent the cluster state. The
-    /// voters on the disk may all have been replaced while this server was off.
+    /// The voters in cluster.toml with their addresses, until a voter knows a leader. The voters on the disk
+    /// may all have been replaced while this server was off, and one that was cut off may not know that.
     listed: BTreeMap<String, String>,
     links: BTreeMap<String, MemberConnection>,
     inbox: mpsc::Receiver<(String, Heard)>,
@@ -91,6 +104,7 @@ pub struct Follower {
     /// Messages of operators wait for the heartbeat, because the hooks for a new boss would end theirs.
     said: Vec<PeerEvent>,
     trouble: Option<String>,
+    ahead_since: Option<Moment>,
 }
 
 struct MemberConnection {
@@ -124,6 +138,7 @@ impl Follower {
             has_news: false,
             said: Vec::new(),
             trouble: None,
+            ahead_since: None,
         }
     }
 
@@ -139,6 +154,7 @@ impl Follower {
             if self.has_news || self.next_beat.over_when_either(clock::now()) {
                 self.catch_up().await;
                 self.beat().await;
+                self.look_at_term(clock::now());
             }
             self.dial();
             let left = self.next_beat.left_until_either(clock::now());
@@ -155,6 +171,19 @@ impl Follower {
                 }
                 _ = clock::pause(left) => {}
             }
+        }
+    }
+
+    /// Notices a state that is ahead of the cluster. Terms come from the wall clock, so a cluster that was
+    /// founded by mistake can have a higher one.
+    fn look_at_term(&mut self, now: Moment) {
+        self.ahead_since = self.merged.is_ahead().then(|| self.ahead_since.unwrap_or(now));
+        let is_ahead = self.ahead_since.is_some_and(|it| it.plus(AHEAD).over_when_both(now));
+        if !std::mem::replace(&mut self.shown.lock().is_ahead, is_ahead) && is_ahead {
+            warn!(
+                message_id = journal::DETACHED,
+                "the leader has a lower term than this observer: restart bossd with an empty state directory"
+            );
         }
     }
 
@@ -202,9 +231,9 @@ impl Follower {
         match heard {
             Heard::Attached { incarnation } => self.attached(member, incarnation).await,
             Heard::News(frame) => {
-                let is_state = frame.kind == kind::STATE;
-                if [kind::LEADER, kind::NO_LEADER].contains(&frame.kind) {
-                    self.places.heard(clock::now(), member, frame.kind == kind::LEADER);
+                let (is_state, is_leader) = (frame.kind == kind::STATE, frame.kind == kind::LEADER);
+                if is_leader || frame.kind == kind::NO_LEADER {
+                    self.places.heard(clock::now(), member, is_leader);
                 }
                 match self.merged.hear(clock::now(), member, frame) {
                     Ok(mut events) => {
@@ -218,7 +247,13 @@ impl Follower {
                 if self.merged.is_listed() {
                     return self.end(member, Ending::Other, "this server is a member now").await;
                 }
-                if is_state && self.merged.has().is_some() {
+                let ends_list = is_leader
+                    && !self.listed.is_empty()
+                    && self.merged.voters().any(|(name, _)| name == member);
+                if (is_state || ends_list) && self.merged.has().is_some() {
+                    if ends_list {
+                        self.listed.clear();
+                    }
                     self.follow_voters().await;
                 }
                 self.has_news = true;
@@ -227,10 +262,10 @@ impl Follower {
         }
     }
 
-    /// Uses only the voters of the state that a member has sent.
+    /// Uses the voters of the state that a member has sent, and those that are still `listed`.
     async fn follow_voters(&mut self) {
-        self.listed.clear();
-        for other in self.places.set_voters(self.merged.voters().map(|(name, _)| name), []) {
+        let (voters, spare) = (self.merged.voters().map(|(name, _)| name), self.listed.keys());
+        for other in self.places.set_voters(voters, spare.map(String::as_str)) {
             self.end(&other, Ending::Other, "it has no vote any more").await;
         }
         let is_of_a_voter =
@@ -279,7 +314,7 @@ impl Follower {
         if let Some(why) = trouble.as_ref().filter(|_| to.is_empty() && !is_known) {
             warn!(message_id = journal::DETACHED, "{DETACHED}: {why}");
         }
-        *shown = Attachments { to, trouble };
+        (shown.to, shown.trouble) = (to, trouble);
         drop(shown);
         self.report();
     }
