@@ -371,6 +371,10 @@ impl Drop for Bed {
         let witnessed = fs::read_to_string(&self.log).unwrap_or_default();
         eprintln!("--- what the witnesses wrote:\n{witnessed}");
         self.standstills.report(&witnessed);
+        // The tasks of the tests write this, and a test looks for it only at its end.
+        if fs::read_to_string(self.dir().join("task.log")).is_ok_and(|log| log.contains("twice")) {
+            eprintln!("--- {BROKEN}: a task has run twice");
+        }
     }
 }
 

@@ -22,7 +22,7 @@ pub(crate) fn check(config: &Config) -> Vec<String> {
     let mut holder = Holder::new(HostFiles::REAL);
     let now = clock::now();
     holder.handle_list(now, Ok(listed));
-    let network = NetworkConfig::of(config).preferring(super::present_address(config));
+    let network = NetworkConfig::of(config).with_own(super::present_address(config));
     holder.handle_order(now, NetworkOrder::Configure(network));
     holder.problems(now, &recorded)
 }

@@ -76,7 +76,7 @@ pub(super) struct NetworkConfig {
     pub(super) addresses: Vec<AddressConfig>,
     /// The interfaces of `[[check]]`.
     pub(super) interfaces: Vec<String>,
-    /// This member's own addresses, except for host names: in the running cluster, then in the file.
+    /// This member's own addresses, except for host names: in the file, then in the running cluster.
     pub(super) own: Vec<IpAddr>,
 }
 
@@ -151,7 +151,7 @@ impl Network {
         if self.link.get().is_some() || config.has_work() {
             let addresses = config.addresses.iter().flat_map(|section| &section.addresses);
             self.start(addresses.map(|address| address.ip).collect())?;
-            self.send(NetworkOrder::Configure(config.preferring(self.present_address)));
+            self.send(NetworkOrder::Configure(config.with_own(self.present_address)));
         }
         Ok(())
     }
@@ -291,9 +291,9 @@ impl NetworkConfig {
         Self { addresses: config.addresses.clone(), interfaces: interfaces.collect(), own }
     }
 
-    fn preferring(mut self, own: Option<IpAddr>) -> Self {
-        self.own.splice(..0, own);
-        self.own.dedup();
+    /// The address comes last, because the copy of the settings can be outdated too.
+    fn with_own(mut self, own: Option<IpAddr>) -> Self {
+        self.own.extend(own);
         self
     }
 

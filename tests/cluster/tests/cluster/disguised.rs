@@ -50,7 +50,7 @@ fn the_daemon_of_a_promote_ends_after_the_demote_hooks_of_a_clean_up_and_a_repli
     let primary = daemon(&bed, index, "promote");
     kill(bed.node(index).executor().expect("it runs"), Signal::SIGKILL).expect("ours");
     let after = bed.boss_after(&before);
-    assert!(!lives(primary), "it runs beside the next boss");
+    assert!(!lives(primary), "{BROKEN}: it runs beside the next boss");
     assert_eq!(wrote(&bed, index, "seen"), ["runs"], "the demote hook could not stop it in order");
     assert!(lives(replica));
     bed.logged(index, "which a promote hook had left running");
@@ -100,5 +100,5 @@ fn the_daemon_of_a_task_that_a_reload_has_added_ends_with_both_processes() {
     let daemon = until("the daemon", || wrote(&bed, boss.index, "daemon").last()?.parse().ok());
     kill_executor_and_worker(&bed, boss.index);
     bed.boss_after(&boss);
-    assert!(!lives(Pid::from_raw(daemon)), "it runs beside the next boss");
+    assert!(!lives(Pid::from_raw(daemon)), "{BROKEN}: it runs beside the next boss");
 }

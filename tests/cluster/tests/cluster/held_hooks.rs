@@ -3,7 +3,7 @@
 
 use std::fs;
 
-use harness::{Bed, until};
+use harness::{BROKEN, Bed, until};
 
 use crate::bad_disk::FreezingDisk;
 use crate::demote_again::{by_hand, stuck};
@@ -49,7 +49,7 @@ fn a_promote_hook_that_acts_and_ends_during_the_demote_is_demoted_again() {
     let seen = wrote(&bed, 0, "seen");
     assert!(seen.iter().any(|name| name == "active"), "the held hook has not acted: {seen:?}");
     let is_active = bed.node(0).dir.join("disk/active").exists();
-    assert!(!is_active, "its effect is active beside the next boss");
+    assert!(!is_active, "{BROKEN}: its effect is active beside the next boss");
     bed.logged(0, "may have acted after the demote hooks");
     bed.judge(Some(&boss));
 }

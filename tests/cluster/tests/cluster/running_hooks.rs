@@ -2,7 +2,7 @@
 //! whatever they have done to their environment.
 
 use control::interface::Resign;
-use harness::{Bed, until};
+use harness::{BROKEN, Bed, until};
 use nix::sys::signal::{Signal, kill};
 use nix::sys::stat::Mode;
 use nix::unistd::{Pid, mkfifo};
@@ -127,7 +127,7 @@ fn the_daemons_of_a_promote_that_has_ended_run_until_the_demote_hooks() {
     signal_executor(&bed, index, Signal::SIGKILL);
     assert_eq!(ended(&bed, index), 0);
     bed.boss_after(&boss);
-    assert!(!daemons.into_iter().any(lives), "they run beside the next boss");
+    assert!(!daemons.into_iter().any(lives), "{BROKEN}: they run beside the next boss");
 }
 
 #[test]

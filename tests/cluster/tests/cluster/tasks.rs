@@ -99,7 +99,7 @@ fn tasks_without_their_environment_end_with_a_worker_that_is_killed() {
     // A zombie has no command line.
     let runs =
         |pid: &&String| fs::read(format!("/proc/{pid}/cmdline")).is_ok_and(|it| !it.is_empty());
-    assert_eq!(first.iter().filter(runs).count(), 0, "they run twice");
+    assert_eq!(first.iter().filter(runs).count(), 0, "{BROKEN}: they run twice");
 }
 
 #[test]

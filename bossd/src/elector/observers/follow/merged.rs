@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 use election::{
     ClusterId, ClusterState, Envelope, Epoch, GivenRole, Incarnation, Members, Message, Moment,
-    NodeId, RolePermit, Share, Span, Version,
+    NodeId, RolePermit, Share, Span, Term, Version,
 };
 
 use crate::config::with_observer;
@@ -122,8 +122,16 @@ impl Merged {
     /// Returns whether members know a leader, but only of a term before that of this node's state. The
     /// driver ignores such a leader.
     pub fn is_ahead(&self) -> bool {
-        let terms = self.sources.values().filter_map(MemberNews::heartbeat).map(|(_, it)| it.term);
-        terms.max().is_some_and(|term| term < self.state.version.term)
+        self.leader_term().is_some_and(|term| term < self.state.version.term)
+    }
+
+    /// Returns whether the state is from a leader that a member knows now.
+    pub fn is_current(&self) -> bool {
+        self.is_published && self.leader_term() == Some(self.state.version.term)
+    }
+
+    fn leader_term(&self) -> Option<Term> {
+        self.sources.values().filter_map(MemberNews::heartbeat).map(|(_, it)| it.term).max()
     }
 
     /// Returns whether the cluster has made this node a member. Then its connections have to end: the

@@ -92,8 +92,8 @@ pub struct Follower {
     shown: Arc<Following>,
     places: Places,
     merged: Merged,
-    /// The voters in cluster.toml with their addresses, until a voter knows a leader. The voters on the disk
-    /// may all have been replaced while this server was off, and one that was cut off may not know that.
+    /// The voters in cluster.toml with their addresses, until the state is that of a present leader. The voters
+    /// on the disk may all have been replaced while this server was off, and one that was cut off may not know.
     listed: BTreeMap<String, String>,
     links: BTreeMap<String, MemberConnection>,
     inbox: mpsc::Receiver<(String, Heard)>,
@@ -247,13 +247,10 @@ impl Follower {
                 if self.merged.is_listed() {
                     return self.end(member, Ending::Other, "this server is a member now").await;
                 }
-                let ends_list = is_leader
-                    && !self.listed.is_empty()
-                    && self.merged.voters().any(|(name, _)| name == member);
-                if (is_state || ends_list) && self.merged.has().is_some() {
-                    if ends_list {
-                        self.listed.clear();
-                    }
+                if !self.listed.is_empty() && self.merged.is_current() {
+                    self.listed.clear();
+                    self.follow_voters().await;
+                } else if is_state && self.merged.has().is_some() {
                     self.follow_voters().await;
                 }
                 self.has_news = true;

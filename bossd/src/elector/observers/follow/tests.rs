@@ -30,7 +30,7 @@ async fn hear(follower: &mut Follower, wanted: u16) {
 
 /// Beta was cut off, and does not know that delta has replaced it.
 #[tokio::test]
-async fn the_voters_of_the_file_count_until_a_voter_knows_a_leader() {
+async fn the_voters_of_the_file_count_until_a_member_knows_a_leader() {
     let mut served = Served::start();
     let led = picture(5).snapshot.clone();
     show(&served, led.clone());

@@ -91,7 +91,7 @@ impl Holder {
     }
 
     fn no_usual_interface(&self) -> String {
-        let own = self.own.first().map(|own| format!("no interface has {own}, and "));
+        let own = self.own.last().map(|own| format!("no interface has {own}, and "));
         format!(
             "{}there is no default route: set `interface` in [[address]]",
             own.unwrap_or_default()
