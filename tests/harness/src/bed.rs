@@ -18,7 +18,7 @@ use nix::unistd::Pid;
 
 use crate::clock::{boot_ms, boot_ns};
 use crate::judge::{Effect, HOST_DIED, Line, judge, parse};
-use crate::{BROKEN, Standstills, bossd, witness};
+use crate::{BROKEN, Standstills, bossd, wait_for_turn, witness};
 
 /// Plans voters of these names with profile `lan`. Each has a witness as its first hook: the
 /// witness's promote starts before every other effect, and its demote ends after all of them.
@@ -54,12 +54,14 @@ pub struct Acting {
 impl Bed {
     /// Creates the cluster without starting any node.
     pub fn prepare(plan: &Plan) -> Self {
+        wait_for_turn();
         directory::remove_leftovers();
         Self::of(Cluster::prepare(plan))
     }
 
     /// Creates the cluster with its nodes in these places, without starting any.
     pub fn prepare_at(plan: &Plan, places: &[Place]) -> Self {
+        wait_for_turn();
         directory::remove_leftovers();
         Self::of(Cluster::prepare_at(plan, places))
     }

@@ -18,6 +18,7 @@ mod stalling;
 mod standstills;
 mod steering;
 pub mod store;
+mod turn;
 
 pub use bed::{Acting, Bed, Seen, acting, agreed, plan, until, until_closely, until_seen};
 pub use binaries::{bossctl, bossd, cargo, first_bossd, target_directory, witness};
@@ -27,3 +28,4 @@ pub use judge::{Edge, Line};
 pub use lease::renewals;
 pub use stalling::StallingDisk;
 pub use standstills::{BROKEN, Standstills};
+pub use turn::wait_for_turn;

@@ -36,7 +36,7 @@ pub struct Standstills {
 impl Standstills {
     pub fn from_now() -> Self {
         static WATCHERS: Once = Once::new();
-        if std::env::var_os(WANTED).is_some() {
+        if is_wanted() {
             WATCHERS.call_once(start_watchers);
         }
         Self { since_ms: boot_ms() }
@@ -61,6 +61,10 @@ impl Standstills {
         let longest = during.map(|(_, ms)| ms).max()?;
         Some(format!("the machine stood still for {longest} ms during this test"))
     }
+}
+
+pub(crate) fn is_wanted() -> bool {
+    std::env::var_os(WANTED).is_some()
 }
 
 fn start_watchers() {

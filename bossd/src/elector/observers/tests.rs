@@ -172,7 +172,7 @@ async fn an_observer_hears_the_state_and_each_boss_as_from_the_leader() {
         }
     }
     assert_eq!(following.alarm("web-7"), None);
-    assert!(following.note().is_some_and(|note| note.ends_with("attached to beta")));
+    assert!(following.note().is_some_and(|note| note.contains("it is attached to beta")));
     // Each new picture also updates the list of observers.
     let is_told = async {
         while served.attached.told().list.names != ["web-7"] {

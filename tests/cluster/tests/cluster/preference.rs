@@ -7,7 +7,7 @@ use bossctl::playground::cluster::{Place, Plan};
 use bossctl::playground::ports::reserve;
 use harness::{Bed, Seen};
 
-use crate::steps::{drain, quick, renewals, undrain, whole};
+use crate::steps::{drain, renewals, undrain, whole};
 
 /// Name, priority, and last part of the address, in the order in which they join. [`PORTS`] has the
 /// order of their ports.
@@ -54,7 +54,9 @@ fn by_name() {
 /// The first two are lost with their hosts, after which the rest is still a quorum. The next two
 /// are drained and hand over.
 fn succeed_each_other(criterion: &str, order: [&str; 5]) {
-    let mut plan: Plan = quick(&FIVE.map(|(name, _, _)| name));
+    // These tests run beside each other, and in the end each needs every answer of its three voters.
+    let timing = "profile = \"lan\"\nlease = \"1200ms\"\nfence-window = \"400ms\"".to_owned();
+    let mut plan = Plan { timing, ..harness::plan(&FIVE.map(|(name, _, _)| name)) };
     plan.election = format!("prefer = [\"{criterion}\"]");
     for (member, (_, priority, _)) in plan.members.iter_mut().zip(FIVE) {
         member.priority = priority;

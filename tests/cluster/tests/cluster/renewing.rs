@@ -13,6 +13,7 @@ use harness::certificate::issue_between;
 use harness::{Bed, Seen};
 
 use crate::reloading::reload;
+use crate::steps::patient;
 use crate::three;
 
 const HOUR: i64 = 3_600;
@@ -125,7 +126,7 @@ fn status_warns_of_an_expiry_only_where_the_certificate_cannot_renew_itself() {
 
 #[test]
 fn the_authority_is_replaced_by_one_command_without_a_failover() {
-    let mut bed = Bed::prepare(&three());
+    let mut bed = Bed::prepare(&patient());
     let authority = bed.dir().join("ca");
     let_sign(&bed, 0, &authority);
     bed.start_all().expect("started");

@@ -13,7 +13,7 @@ use harness::certificate::{authority_until, issue_between};
 use harness::{Bed, bossd, until};
 
 use crate::reloading::{effects, reload};
-use crate::steps::{all_say, whole};
+use crate::steps::{all_say, patient, whole};
 use crate::three;
 
 const DAY: i64 = 86_400;
@@ -51,7 +51,7 @@ const ENDED_ONE: &str = "reconnecting, because its certificate is from an author
 
 #[test]
 fn certificates_keys_and_the_authority_change_node_by_node_without_a_failover() {
-    let mut bed = Bed::start(&three());
+    let mut bed = Bed::start(&patient());
     let boss = bed.boss();
     connected(&mut bed);
     let (old, new) = (bed.dir().join("ca"), bed.dir().join("new-ca"));

@@ -225,7 +225,7 @@ fn the_stand_in_kills_a_role_hook_that_still_runs_before_it_tells_the_end_of_the
     kill(bed.node(first).executor().expect("it runs"), Signal::SIGKILL).expect("ours");
     let next =
         until("the next call", || wrote(&bed, first, "roles").pop().filter(|it| it != "green"));
-    assert_eq!(next, "none");
+    assert_eq!(next, "none", "{BROKEN}");
     until("the call that stops the daemon", || wrote(&bed, first, "found").pop());
 }
 

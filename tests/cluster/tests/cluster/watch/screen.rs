@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 use std::process::{Command, Output};
 
-use harness::{Standstills, until};
+use harness::{Standstills, until, wait_for_turn};
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
 
@@ -22,6 +22,7 @@ impl Screen {
             println!("SKIPPED {test}: tmux is not there");
             return None;
         }
+        wait_for_turn();
         let home = tempfile::tempdir().expect("a directory");
         Some(Self { home, standstills: Standstills::from_now() })
     }
