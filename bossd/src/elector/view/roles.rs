@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use control::model::{Alarm, Kind, Level, Member, Role, Status};
-use election::{ClusterState, Moment, RoleRule, Snapshot, Span, Timing, sizes};
+use election::{ClusterState, Moment, RoleRule, Snapshot, Span, Term, Timing, sizes};
 
 use super::versions::FIRST;
 use super::votes::CANNOT_WRITE;
@@ -96,19 +96,21 @@ pub(super) fn waits_for(status: &Status) -> String {
     })
 }
 
-/// Since when the leader has extended no role, because it has released and nobody follows it (G4).
+/// Since when the leader has extended no role, because it has released and nobody follows it (G4). The
+/// time counts within one term, because this node may miss the heartbeats of a short reign.
 #[derive(Debug, Clone, Copy, Default)]
-pub(super) struct IdleLeader(Option<Moment>);
+pub(super) struct IdleLeader(Option<(Term, Moment)>);
 
 impl IdleLeader {
     pub(super) fn look(&mut self, now: Moment, snapshot: &Snapshot) {
-        self.0 = snapshot.is_leader_idle().then(|| self.0.unwrap_or(now));
+        let since = self.0.filter(|(term, _)| *term == snapshot.term);
+        self.0 = snapshot.is_leader_idle().then(|| since.unwrap_or((snapshot.term, now)));
     }
 
     /// G6: returns whether the roles of all members have ended, although the state still has them.
     pub(super) fn have_roles_ended(self, now: Moment, state: &ClusterState) -> bool {
         let wait = state.timing.role_wait().max(state.roles.patience);
-        self.0.is_some_and(|since| since.plus(wait).over_when_both(now))
+        self.0.is_some_and(|(_, since)| since.plus(wait).over_when_both(now))
     }
 }
 
@@ -176,6 +178,8 @@ mod tests {
         assert!(have_ended(wait, &idle));
         assert!(!have_ended(wait.part(2), &idle));
         assert!(!have_ended(wait, &usual) && !have_ended(wait, &silent));
+        let later = Snapshot { term: idle.term.next(), ..idle.clone() };
+        assert!(!have_ended(wait, &later), "a leader may have extended them unseen");
     }
 
     #[test]
