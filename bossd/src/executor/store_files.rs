@@ -326,7 +326,7 @@ mod tests {
 
     /// Its file calls it an observer for ever, so only the copy of the cluster's settings tells its kind.
     #[test]
-    fn a_server_that_hjoined_needs_the_program_of_the_store_as_soon_as_it_is_a_voter() {
+    fn a_server_that_has_joined_needs_the_program_of_the_store_as_soon_as_it_is_a_voter() {
         let directory = tempfile::tempdir().expect("a directory");
         let members = |kind: &str| {
             format!(

@@ -1,4 +1,4 @@
-//! Lets a cluster start only while the machine has time for it. Six tests at once mostly wait on a fast
+//! Delays the start of a cluster while the machine has no time. Six tests at once mostly wait on a fast
 //! machine. They overload a slow one, on which bosses then lose their leases.
 
 use std::sync::{Mutex, PoisonError};

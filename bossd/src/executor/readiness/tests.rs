@@ -105,7 +105,7 @@ fn a_node_with_a_surviving_hook_process_is_not_ready_until_it_ends() {
 }
 
 #[test]
-fn a_server_that_hjoined_needs_its_hook_directory_as_soon_as_it_is_a_voter() {
+fn a_server_that_has_joined_needs_its_hook_directory_as_soon_as_it_is_a_voter() {
     let bench = Bench::new().joined();
     std::fs::remove_dir_all(bench.path("hooks.d")).expect("ours");
     let config = bench.environment().config.clone();

@@ -56,7 +56,7 @@ impl Preparation {
         let places = places(&network, &config).await.map_err(NotBegun::Problem)?;
         let disks = disks.with_addresses(&places);
         let prepared = match preparing.begin() {
-            Some(preparation) => run_within(PATIENCE, move || preparation.carry_out(&disks)).await,
+            Some(guard) => run_within(PATIENCE, move || guard.carry_out(&disks)).await,
             None => None,
         };
         let prepared = prepared.unwrap_or_else(|| Err(does_not_answer(&config.hooks.directory)));

@@ -258,11 +258,11 @@ enum Stage {
 
 impl Preparing {
     /// Returns `None` while an earlier preparation still waits for a disk.
-    pub(super) fn begin(&self) -> Option<Preparation> {
+    pub(super) fn begin(&self) -> Option<PreparingGuard> {
         let mut stage = self.stage();
         matches!(*stage, Stage::Idle).then(|| {
             *stage = Stage::Busy;
-            Preparation(self.clone())
+            PreparingGuard(self.clone())
         })
     }
 
@@ -280,9 +280,9 @@ impl Preparing {
 }
 
 /// The one preparation that may run.
-pub(super) struct Preparation(Preparing);
+pub(super) struct PreparingGuard(Preparing);
 
-impl Preparation {
+impl PreparingGuard {
     pub(super) fn carry_out(self, disks: &Disks) -> Result<PreparedHooks, String> {
         let prepared = disks.to_promote();
         let stage = std::mem::replace(&mut *self.0.stage(), Stage::Busy);
@@ -293,7 +293,7 @@ impl Preparation {
     }
 }
 
-impl Drop for Preparation {
+impl Drop for PreparingGuard {
     fn drop(&mut self) {
         *self.0.stage() = Stage::Idle;
     }

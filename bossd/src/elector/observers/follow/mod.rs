@@ -231,9 +231,9 @@ impl Follower {
         match heard {
             Heard::Attached { incarnation } => self.attached(member, incarnation).await,
             Heard::News(frame) => {
-                let (is_state, is_leader) = (frame.kind == kind::STATE, frame.kind == kind::LEADER);
-                if is_leader || frame.kind == kind::NO_LEADER {
-                    self.places.heard(clock::now(), member, is_leader);
+                let is_state = frame.kind == kind::STATE;
+                if [kind::LEADER, kind::NO_LEADER].contains(&frame.kind) {
+                    self.places.heard(clock::now(), member, frame.kind == kind::LEADER);
                 }
                 match self.merged.hear(clock::now(), member, frame) {
                     Ok(mut events) => {

@@ -145,7 +145,7 @@ fn the_units_of_the_target_are_recorded_before_the_first_hook_of_a_promote() {
 
 /// The directory may vanish after the last check of the readiness.
 #[test]
-fn a_server_that_hjoined_does_not_promote_without_its_hook_directory() {
+fn a_server_that_has_joined_does_not_promote_without_its_hook_directory() {
     run(async {
         let mut queue = Queue::new(Bench::new().joined());
         std::fs::remove_dir_all(queue.bench.path("hooks.d")).expect("ours");
