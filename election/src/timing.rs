@@ -162,9 +162,10 @@ impl Timing {
         self.outlasting(self.role_right().plus(self.fence))
     }
 
-    /// W4: how much of the lease must be left when a promote starts.
+    /// W4: how much of the lease must be left when a promote starts. A whole lease is never left, because it
+    /// counts from the sending of a heartbeat.
     pub fn promote_margin(&self) -> Span {
-        self.heartbeat.max(Span::from_millis(20))
+        self.heartbeat.max(Span::from_millis(20)).min(self.lease.part(2))
     }
 
     /// C2: the longest duration of an attempt at an election.
