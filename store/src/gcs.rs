@@ -50,6 +50,8 @@ impl Google {
         now: Timestamp,
     ) -> Request {
         let mut headers = vec![("host", self.place.authority().to_owned())];
+        // Google's cache would keep the object of a public bucket for an hour.
+        headers.extend((method == "PUT").then(|| ("cache-control", "no-store".to_owned())));
         headers.extend(condition);
         let mut request = Request { method, target: self.place.path().to_owned(), headers, body };
         self.signer.sign(&mut request, now);

@@ -120,6 +120,14 @@ impl Response {
                 "the store does not let an object be replaced ({said}): use a bucket or container \
                  without a retention policy or a hold"
             ),
+            (400, "InvalidRequest")
+                if String::from_utf8_lossy(&self.body).contains("Object Lock") =>
+            {
+                format!(
+                    "the bucket locks each version of an object ({said}): use one without a retention \
+                     policy of Object Lock"
+                )
+            }
             (_, "AccountProblem" | "UserProjectAccountProblem" | "AccountIsDisabled") => format!(
                 "the store has blocked the account ({said}): look at its billing, or ask its provider"
             ),

@@ -24,9 +24,10 @@ fn a_write_depends_on_the_generation_and_not_on_if_match() {
         assert!(request.starts_with("PUT /ha/web HTTP/1.1\r\n"), "{request}");
         assert!(request.contains(&format!("\r\nx-goog-if-generation-match: {generation}\r\n")));
         assert!(request.contains(
-            "SignedHeaders=host;x-goog-content-sha256;x-goog-date;x-goog-if-generation-match,"
+            "SignedHeaders=cache-control;host;x-goog-content-sha256;x-goog-date;x-goog-if-generation-match,"
         ));
         assert!(!request.contains("\r\nif-"), "{request}");
+        assert!(request.contains("\r\ncache-control: no-store\r\n"), "{request}");
     }
 }
 

@@ -48,6 +48,16 @@ fn a_refusal_has_the_code_and_its_remedy() {
     }
 }
 
+#[test]
+fn a_bucket_with_object_lock_is_named() {
+    let body = b"<Error><Code>InvalidRequest</Code><Message>... with Object Lock parameters</Message></Error>";
+    let response = Response { status: 400, headers: Vec::new(), body: body.to_vec() };
+    assert!(
+        matches!(response.failure(), Failure::Refused(why) if why.contains("retention policy"))
+    );
+    assert!(matches!(failure(400, "InvalidRequest"), Failure::Unknown(_)));
+}
+
 /// N1: such a write may have landed.
 #[test]
 fn a_limit_or_an_error_without_a_meaning_leaves_the_result_open() {

@@ -32,7 +32,8 @@ impl ReportText {
                 timing.profile.round_trip()
             ));
         }
-        self.line("requests", &"a read by each server every 5 minutes, and a write every hour");
+        self.line("requests", &"a read by each server every 5 minutes, and a few writes an hour");
+        self.note("The weekly check by each server adds about 650 writes.");
         self.note(&format!(
             "While one server is lost or cut off, a write every {} s.",
             most.part(3).as_millis().div_ceil(1_000)

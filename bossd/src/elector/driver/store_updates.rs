@@ -67,7 +67,9 @@ impl Driver {
         &self,
         files: Option<&StoreFiles>,
     ) -> impl FnOnce() -> Result<(), String> + use<> {
-        let files = files.filter(|_| !all_are_here(&self.node, self.background.me()));
+        let me = self.background.me();
+        let is_alone = other_voting_servers(&self.node, me).next().is_none();
+        let files = files.filter(|_| is_alone || !all_are_here(&self.node, me));
         let tried = files.and_then(|files| self.store.try_files(files, &self.node));
         move || tried.and_then(|tried| tried.blocking_recv().ok()).unwrap_or(Ok(()))
     }
@@ -80,8 +82,8 @@ impl Driver {
         self.background.set_trouble(Part::RefusedStoreFiles, Some(alarm.to_owned()));
         let why = why.strip_suffix(::store::RELOAD).unwrap_or(why).trim_end();
         format!(
-            "the other server is not connected, so this one needs the store. Do not restart bossd with \
-             the new [store] credentials or ca, because their trial has failed: {why}"
+            "no other server with a vote is connected, so this one needs the store. Do not restart bossd \
+             with the new [store] credentials or ca, because their trial has failed: {why}"
         )
     }
 
@@ -106,8 +108,12 @@ impl Driver {
 
 /// Returns whether the other servers with a vote are connected.
 fn all_are_here(node: &Node, me: &NodeId) -> bool {
-    let mut servers = node.state().members.iter().filter(|(_, member)| !member.address.is_store());
-    servers.all(|(name, member)| !member.kind.votes() || name == me || node.is_connected(name))
+    other_voting_servers(node, me).all(|name| node.is_connected(name))
+}
+
+fn other_voting_servers<'n>(node: &'n Node, me: &NodeId) -> impl Iterator<Item = &'n NodeId> {
+    let servers = node.state().members.iter().filter(|(_, member)| !member.address.is_store());
+    servers.filter(move |(name, member)| member.kind.votes() && *name != me).map(|(name, _)| name)
 }
 
 /// Returns how this server writes and reads the record at this address.

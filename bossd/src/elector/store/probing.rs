@@ -2,12 +2,14 @@
 //! while this server may not write the record, or that is unclear.
 
 use ::store::probe::ProbeResult;
-use election::Moment;
+use election::{Moment, Span};
 
 use super::trial::{FIRST_PAUSE, LONGEST_PAUSE};
 
 /// Fewer probes in a row without a clear answer say little.
 const TRIES: u32 = 3;
+/// Some stores take one write of an object in a second.
+const AFTER_WRITE: Span = Span::from_secs(1);
 
 #[derive(Default)]
 pub(super) struct Probing {
@@ -21,9 +23,9 @@ pub(super) struct Probing {
 }
 
 impl Probing {
-    /// The object beside the record exists, and this server may write it.
-    pub(super) fn ask(&mut self) {
-        self.due = Some(Moment::default());
+    /// The object beside the record exists, and this server may write it. It has just done so.
+    pub(super) fn ask(&mut self, now: Moment) {
+        self.due = Some(now.plus(AFTER_WRITE));
     }
 
     /// Begins a probe if one is due. It waits until the cluster `is_whole`, because it could delay a write that a
@@ -78,8 +80,6 @@ impl Probing {
 
 #[cfg(test)]
 mod tests {
-    use election::Span;
-
     use super::*;
 
     fn at(seconds: u64) -> Moment {
@@ -90,8 +90,9 @@ mod tests {
     fn a_probe_waits_for_a_whole_cluster_and_is_repeated_until_a_refusal_has_ended() {
         let mut probing = Probing::default();
         assert!(!probing.begins(at(1), || true));
-        probing.ask();
-        assert!(!probing.begins(at(1), || false));
+        probing.ask(at(1));
+        assert!(!probing.begins(at(1), || true), "the store may refuse two writes in a second");
+        assert!(!probing.begins(at(3), || false));
         for (seconds, result, trouble) in [
             (20, ProbeResult::Forbidden("403".to_owned()), Some("403")),
             (40, ProbeResult::Unclear("503".to_owned()), Some("403")),
@@ -108,8 +109,8 @@ mod tests {
     #[test]
     fn an_unclear_probe_is_repeated_and_shown_if_that_lasts() {
         let mut probing = Probing::default();
-        probing.ask();
-        for (seconds, trouble) in [(0, None), (5, None), (10, Some("503")), (22, Some("503"))] {
+        probing.ask(at(0));
+        for (seconds, trouble) in [(1, None), (6, None), (11, Some("503")), (23, Some("503"))] {
             assert!(probing.begins(at(seconds), || true));
             assert!(!probing.ended(at(seconds), ProbeResult::Unclear("503".to_owned())));
             assert_eq!(probing.trouble(), trouble);

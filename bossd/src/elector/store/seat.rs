@@ -182,7 +182,7 @@ impl Seat {
                 }
                 let result = result.in_time_for(&node.state().timing);
                 if matches!(result, TrialResult::MayWrite(_)) {
-                    self.probing.ask();
+                    self.probing.ask(now);
                 }
                 self.trial.ended(now, result);
             }
@@ -204,7 +204,7 @@ impl Seat {
                     Ok(verdict) if verdict.unfit.is_none() => {
                         info!("{} has passed its check", self.store);
                         self.trial.repeat_later(now);
-                        self.probing.ask();
+                        self.probing.ask(now);
                     }
                     Err(why) if self.fitness.is_good() => warn!(
                         message_id = journal::STORE_CHECK_WEAK,

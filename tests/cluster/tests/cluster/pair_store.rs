@@ -160,6 +160,10 @@ fn a_boss_that_acts_alone_refuses_a_reload_with_credentials_that_would_stop_it()
     // Its promise is renewed with the former keys.
     let before = store.count("PUT web");
     until("another write", || (store.count("PUT web") > before).then_some(()));
+    // It needs the store as much while the other server is being replaced.
+    let remove = ["member", "remove", &first.name];
+    until("the removal", || (ctl(&bed, boss.index, &remove).0 == Some(0)).then_some(()));
+    is_refused(&bed, "but not the record itself");
 
     with_credentials(&bed, "aws_access_key_id = next\naws_secret_access_key = x\n");
     assert!(reload(&bed, boss.index).taken);

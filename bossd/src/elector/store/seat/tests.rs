@@ -289,8 +289,9 @@ fn a_record_with_a_vote_is_probed_although_it_did_not_know_itself_when_it_was_re
     let (mut node, mut seat) = (beta(), seat());
     seat.handle(&mut node, StoreResult::Checked(Ok(verdict(None))));
     seat.is_unborn = true;
-    assert!(seat.due_work(clock::now(), &node, true).is_none());
-    node.handle_connected(clock::now(), &seat.store, Incarnation(3));
-    let work = seat.due_work(clock::now(), &node, true);
+    let later = clock::now().plus(Span::from_secs(2));
+    assert!(seat.due_work(later, &node, true).is_none());
+    node.handle_connected(later, &seat.store, Incarnation(3));
+    let work = seat.due_work(later, &node, true);
     assert!(matches!(work, Some(StoreWork::Probe { with_record: true })));
 }
