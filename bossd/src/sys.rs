@@ -1,5 +1,5 @@
-//! Direct system calls: to reboot this host by force, to drop capabilities, to read limits, to free
-//! memory, and to avoid waits for the CPU.
+//! Direct system calls: to reboot this host by force, to drop capabilities, to read limits and groups,
+//! to free memory, and to avoid waits for the CPU.
 //!
 //! A boss whose loop stops for the length of a lease loses the lease. So the election
 //! thread runs with realtime priority, where the limits allow it.
@@ -12,6 +12,7 @@
 use std::fs;
 use std::io;
 use std::num::NonZeroUsize;
+use std::os::fd::AsRawFd;
 
 use nix::errno::Errno;
 use nix::libc;
@@ -75,6 +76,26 @@ pub fn drop_capabilities(except: u64) -> io::Result<()> {
     let done = unsafe { libc::syscall(libc::SYS_capset, header.as_ptr(), sets.as_ptr()) };
     Errno::result(done)?;
     Ok(())
+}
+
+/// Returns the supplementary groups that the process at the other end of a Unix socket had when it
+/// connected.
+#[expect(unsafe_code, reason = "no safe wrapper of it is in nix")]
+pub fn groups_of_peer(socket: &impl AsRawFd) -> Result<Vec<u32>, Errno> {
+    let ask = |groups: &mut [u32]| {
+        let mut length = libc::socklen_t::try_from(size_of_val(groups)).unwrap_or_default();
+        let (socket, list) = (socket.as_raw_fd(), groups.as_mut_ptr().cast());
+        // SAFETY: the kernel writes at most `length` bytes to the list, and then the length of all groups.
+        let done = unsafe {
+            libc::getsockopt(socket, libc::SOL_SOCKET, libc::SO_PEERGROUPS, list, &raw mut length)
+        };
+        (Errno::result(done), length as usize / size_of::<u32>())
+    };
+    // The first call only tells their number. The groups of a connection do not change.
+    let mut groups = vec![0; ask(&mut []).1];
+    let (done, count) = ask(&mut groups);
+    groups.truncate(count);
+    done.map(|_| groups)
 }
 
 /// Returns the soft and the hard limit of a process for file locks. The kernel tells them for processes of

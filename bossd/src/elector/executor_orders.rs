@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use control::interface::{Refusal, RefusalKind};
 use election::Span;
 use tokio::sync::{oneshot, watch};
 
@@ -64,12 +65,14 @@ impl<O, A, K> ExecutorOrders<O, A, K> {
         }
     }
 
-    /// Has the executor carry out an order. `late` says what to do if it does not answer in time.
+    /// Has the executor carry out an order. `late` says what to do if it does not answer in time. The order
+    /// may still take effect then.
     pub(super) async fn give(
         &self,
         order: O,
         late: impl FnOnce(Span) -> String,
-    ) -> Result<A, String> {
+    ) -> Result<A, Refusal> {
+        let again = |text: String| Refusal::new(RefusalKind::TryAgain, text);
         let (waiting, answer) = oneshot::channel();
         let ask = {
             let mut state = self.lock();
@@ -80,11 +83,16 @@ impl<O, A, K> ExecutorOrders<O, A, K> {
             ask
         };
         if !(self.0.forward)(ask, order) {
-            return Err("the main process of bossd does not accept orders: try again".to_owned());
+            return Err(again(
+                "the main process of bossd does not accept orders: try again".to_owned(),
+            ));
         }
         tokio::select! {
-            answer = answer => answer.unwrap_or_else(|_| Err("the answer was lost".to_owned())),
-            _ = pause(PATIENCE) => Err(late(PATIENCE)),
+            answer = answer => match answer {
+                Ok(answer) => answer.map_err(|why| Refusal::new(RefusalKind::Refused, why)),
+                Err(_) => Err(again("the answer was lost".to_owned())),
+            },
+            _ = pause(PATIENCE) => Err(again(late(PATIENCE))),
         }
     }
 

@@ -48,7 +48,7 @@ impl Joining {
         let picture = self.pictures.borrow().clone();
         let server_key = check(&picture, &token, request, clock::wall_s())?;
         let sign = TokenOrder::Sign { key: *key, server_key: server_key.clone() };
-        let signed = self.tokens.order(sign).await.map_err(refused)?;
+        let signed = self.tokens.order(sign).await.map_err(|why| refused(why.text))?;
         let TokenResult::Signed { certificate, authorities } = signed else {
             return Err(refused("the executor has not signed".into()));
         };

@@ -23,6 +23,8 @@ pub struct Access {
     pub(super) readers: Option<u32>,
     /// The group that may also change things, with its name in the configuration.
     pub(in crate::elector) operators: Option<(String, u32)>,
+    /// The groups were looked up.
+    pub(super) is_complete: bool,
 }
 
 /// What a caller may do. Each includes the previous one.
@@ -37,7 +39,8 @@ pub enum Rights {
 impl Access {
     /// Access for root and the daemon's own user only.
     pub fn of_owners() -> Self {
-        Self { owners: vec![0, getuid().as_raw()], readers: None, operators: None }
+        let owners = vec![0, getuid().as_raw()];
+        Self { owners, readers: None, operators: None, is_complete: false }
     }
 
     /// Looks up the groups. If a group does not exist, this is logged and the group has no rights.
@@ -48,7 +51,7 @@ impl Access {
             Some(name) => group_id(look_ups, name).await?.map(|group| (name.to_owned(), group)),
             None => None,
         };
-        Ok(Self { readers, operators, ..Self::of_owners() })
+        Ok(Self { readers, operators, is_complete: true, ..Self::of_owners() })
     }
 
     /// Returns whether the user has all rights without a group.
@@ -163,6 +166,7 @@ mod tests {
             owners: vec![ROOT, DAEMON],
             readers: Some(READERS),
             operators: Some(("boss-admin".to_owned(), OPERATORS)),
+            is_complete: true,
         }
     }
 
@@ -187,7 +191,7 @@ mod tests {
 
     #[test]
     fn groups_that_do_not_exist_give_no_rights() {
-        let access = Access { owners: vec![ROOT], readers: None, operators: None };
+        let access = Access { owners: vec![ROOT], ..Access::of_owners() };
         assert_eq!(access.decide(SOMEBODY, &[READERS, OPERATORS]), Rights::Nothing);
         assert!(access.needed_for(Rights::Change).contains("operators"));
     }

@@ -29,6 +29,7 @@ use super::{Caller, Channels};
 use crate::clock::{AlarmTimer, now, pause};
 use crate::config::Attach;
 use crate::elector::view::picture::Picture;
+use crate::sys;
 
 /// The largest number of open connections. Each uses two descriptors and up to two megabytes.
 const CONNECTIONS: usize = 64;
@@ -158,6 +159,11 @@ fn admit(shared: &Arc<ServerContext>, stream: UnixStream, connections: &mut Join
     });
 }
 
+/// Returns what the log calls the end of an order for the executor that was not done.
+fn in_log(refusal: &Refusal) -> &'static str {
+    if refusal.kind == RefusalKind::TryAgain { "not confirmed" } else { "refused" }
+}
+
 /// Why a connection ends.
 #[derive(Debug, thiserror::Error)]
 enum ConnectionEnd {
@@ -179,10 +185,12 @@ struct Connection {
     stream: UnixStream,
     caller: Caller,
     primary_group: u32,
+    /// All groups of the caller's process when it connected.
+    groups: Vec<u32>,
     /// The users and groups with rights, which a reload can change.
     access: watch::Receiver<Access>,
-    /// Looked up when first needed, and again after such a change.
-    rights: Option<Rights>,
+    /// Its groups in the user database. Looked up when first needed, and again after such a change.
+    known_groups: Option<Vec<u32>>,
     decoder: Decoder,
     alarm: AlarmTimer,
 }
@@ -197,7 +205,19 @@ impl Connection {
         let decoder = Decoder::new(MAX_MESSAGE);
         let alarm = AlarmTimer::new()?;
         let access = shared.access.clone();
-        Ok(Self { shared, stream, caller, primary_group, access, rights: None, decoder, alarm })
+        let mut groups = sys::groups_of_peer(&stream).unwrap_or_default();
+        groups.push(primary_group);
+        Ok(Self {
+            shared,
+            stream,
+            caller,
+            primary_group,
+            groups,
+            access,
+            known_groups: None,
+            decoder,
+            alarm,
+        })
     }
 
     /// Answers calls until the client closes the connection.
@@ -224,13 +244,11 @@ impl Connection {
             Ok(asked) => asked,
             Err(fault) => return Ok(Err(fault)),
         };
-        let needed = asked.needs();
-        if self.rights(needed).await < needed {
+        if let Err(refusal) = self.require(asked.needs()).await {
             if let Some(what) = asked.change() {
                 tracing::info!("{what} asked for by {}: not permitted", self.caller);
             }
-            let text = self.access.borrow().needed_for(needed);
-            return Ok(Err(Refusal::new(RefusalKind::NotPermitted, text).into()));
+            return Ok(Err(refusal.into()));
         }
         let attach = self.shared.pictures.borrow().background.config().node.attach;
         if attach == Attach::Follows
@@ -267,30 +285,38 @@ impl Connection {
         }
     }
 
-    /// Returns the rights of the caller. Groups are looked up only if the caller does not have
-    /// `needed` without them.
-    async fn rights(&mut self, needed: Rights) -> Rights {
+    /// Returns why the caller does not have the `needed` rights. The user database is asked only if the
+    /// groups of the caller's process are not enough.
+    async fn require(&mut self, needed: Rights) -> Result<(), Refusal> {
         if self.access.has_changed().unwrap_or(false) {
             self.access.mark_unchanged();
-            self.rights = None;
+            self.known_groups = None;
         }
-        if let Some(rights) = self.rights {
-            return rights;
+        let uid = self.caller.uid;
+        // A process keeps a group that its user has lost, so such a group is only enough to read.
+        let primary = [self.primary_group];
+        let groups = if needed > Rights::Read { &primary[..] } else { &self.groups };
+        if self.access.borrow().decide(uid, groups) >= needed {
+            return Ok(());
         }
-        let (uid, primary) = (self.caller.uid, self.primary_group);
-        let plain = self.access.borrow().decide(uid, &[primary]);
-        if plain >= needed {
-            return plain;
+        if self.known_groups.is_none() {
+            let (look_ups, patience) = (&self.shared.channels.look_ups, self.shared.limits.look_up);
+            let Some(groups) = groups_of(look_ups, uid, self.primary_group, patience).await else {
+                tracing::warn!("the groups of uid {uid} could not be looked up in time");
+                let text = "bossd could not look up your groups in time: try again, or use root";
+                return Err(Refusal::new(RefusalKind::TryAgain, text));
+            };
+            self.known_groups = Some(groups);
         }
-        let patience = self.shared.limits.look_up;
-        let look_ups = &self.shared.channels.look_ups;
-        let Some(groups) = groups_of(look_ups, uid, primary, patience).await else {
-            tracing::warn!("the groups of uid {uid} could not be looked up in time");
-            return plain;
-        };
-        let rights = self.access.borrow().decide(uid, &groups);
-        self.rights = Some(rights);
-        rights
+        let access = self.access.borrow();
+        if access.decide(uid, self.known_groups.as_deref().unwrap_or_default()) >= needed {
+            Ok(())
+        } else if access.is_complete {
+            Err(Refusal::new(RefusalKind::NotPermitted, access.needed_for(needed)))
+        } else {
+            let text = "bossd has not looked up the groups with rights yet: try again, or use root";
+            Err(Refusal::new(RefusalKind::TryAgain, text))
+        }
     }
 
     /// Sends the status after each change, within the limits for its frequency, until the client

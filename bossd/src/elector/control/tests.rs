@@ -138,15 +138,15 @@ fn picture(epoch: u64) -> Picture {
 }
 
 fn owner() -> Access {
-    Access { owners: vec![getuid().as_raw()], readers: None, operators: None }
+    Access { owners: vec![getuid().as_raw()], ..stranger() }
 }
 
 fn reader() -> Access {
-    Access { owners: vec![], readers: Some(getgid().as_raw()), operators: None }
+    Access { readers: Some(getgid().as_raw()), ..stranger() }
 }
 
 fn stranger() -> Access {
-    Access { owners: vec![], readers: None, operators: None }
+    Access { owners: vec![], readers: None, operators: None, is_complete: true }
 }
 
 /// Limits that are short enough for tests.
@@ -253,6 +253,51 @@ fn rights_can_change_while_a_connection_is_open() {
     bed.reloads.try_recv().expect("asked for");
     bed.access.send_replace(stranger());
     assert!(client.status().is_err() && client.reload(false).is_err());
+}
+
+fn kind_of(error: &ClientError) -> RefusalKind {
+    let ClientError::Refused(Refusal { kind, .. }) = error else { panic!("{error}") };
+    *kind
+}
+
+#[test]
+fn a_reader_is_not_turned_away_for_good_before_the_groups_are_known() {
+    let mut at_start = Access::of_owners();
+    at_start.owners.clear();
+    let bed = Bed::new(at_start, ControlLimits::default());
+    let mut client = bed.client();
+    assert_eq!(kind_of(&client.status().expect_err("unknown")), RefusalKind::TryAgain);
+    bed.access.send_replace(reader());
+    client.status().expect("a reader");
+}
+
+/// As in a unit with `SupplementaryGroups=`.
+#[test]
+fn a_group_that_only_the_process_of_the_caller_has_is_enough_to_read() {
+    const GROUP: u32 = 61_234;
+    let operators = Some(("admins".to_owned(), GROUP - 1));
+    let access = Access { readers: Some(GROUP), operators, ..stranger() };
+    let bed = Bed::new(access, ControlLimits::default());
+    assert_eq!(kind_of(&bed.client().status().expect_err("not yet")), RefusalKind::NotPermitted);
+    let socket = bed.socket.clone();
+    let asks = std::thread::spawn(move || {
+        let groups: Vec<u32> = (GROUP - 100..=GROUP).collect();
+        // SAFETY: the kernel only reads the list. Unlike the C library, it changes only this thread.
+        #[expect(unsafe_code, reason = "no library sets the groups of one thread")]
+        let failed =
+            unsafe { nix::libc::syscall(nix::libc::SYS_setgroups, groups.len(), groups.as_ptr()) };
+        (failed == 0).then(|| Client::connect(&socket, PATIENCE).expect("it listens"))
+    });
+    match asks.join().expect("no panic") {
+        Some(mut client) => {
+            client.status().expect("a reader");
+            assert_eq!(
+                kind_of(&client.reload(false).expect_err("no more")),
+                RefusalKind::NotPermitted
+            );
+        }
+        None => println!("SKIPPED supplementary-groups: only root may set them"),
+    }
 }
 
 #[test]

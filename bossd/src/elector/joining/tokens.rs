@@ -1,10 +1,11 @@
 //! The elector's handle to the tokens, which the executor keeps. It knows their public keys and
 //! names, and forwards orders.
 
+use control::interface::Refusal;
 use election::Span;
 
 use crate::elector::executor_orders::ExecutorOrders;
-use crate::ipc::tokens::{KnownToken, TokenAnswer, TokenKey, TokenOrder, TokenResult};
+use crate::ipc::tokens::{KnownToken, TokenKey, TokenOrder, TokenResult};
 
 /// The known tokens include those that are used or expired.
 pub type Tokens = ExecutorOrders<TokenOrder, TokenResult, KnownToken>;
@@ -15,7 +16,7 @@ impl Tokens {
     }
 
     /// Has the executor carry out an order.
-    pub async fn order(&self, order: TokenOrder) -> TokenAnswer {
+    pub async fn order(&self, order: TokenOrder) -> Result<TokenResult, Refusal> {
         let late = |patience: Span| {
             format!(
                 "the main process of bossd has not answered within {patience}: look at the disk that \

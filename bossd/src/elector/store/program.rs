@@ -11,6 +11,7 @@ pub(in crate::elector) type Programs = ExecutorOrders<ProgramCall, ProgramOutput
 
 impl Caller for Programs {
     async fn call(&self, call: ProgramCall) -> Result<ProgramOutput, String> {
-        self.give(call, |patience: Span| format!("it has not answered within {patience}")).await
+        let late = |patience: Span| format!("it has not answered within {patience}");
+        self.give(call, late).await.map_err(|refusal| refusal.text)
     }
 }

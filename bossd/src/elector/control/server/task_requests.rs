@@ -1,12 +1,11 @@
 //! Answers requests about the tasks of this server. The worker runs them, and the election thread is not
 //! involved. Each change is logged with its caller.
 
-use control::interface::{Refusal, RefusalKind};
 use control::task::{ChangeTask, TasksReply};
 use control::varlink::Fault;
 use serde_json::Value;
 
-use super::Connection;
+use super::{Connection, in_log};
 use crate::elector::control::task_changes::describe;
 
 impl Connection {
@@ -24,9 +23,13 @@ impl Connection {
                 tracing::info!("{what} asked for by {}: {}", self.caller, done.text);
                 Ok(serde_json::to_value(done).expect("plain text is JSON"))
             }
-            Err(why) => {
-                tracing::info!("{what} asked for by {}: refused: {why}", self.caller);
-                Err(Refusal::new(RefusalKind::Refused, why).into())
+            Err(refusal) => {
+                tracing::info!(
+                    "{what} asked for by {}: {}: {refusal}",
+                    self.caller,
+                    in_log(&refusal)
+                );
+                Err(refusal.into())
             }
         }
     }

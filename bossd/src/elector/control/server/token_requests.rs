@@ -12,7 +12,7 @@ use data_encoding::HEXLOWER_PERMISSIVE;
 use election::NodeId;
 use serde_json::Value;
 
-use super::Connection;
+use super::{Connection, in_log};
 use crate::clock::wall_s;
 use crate::elector::joining::admission::{is_taken, taken};
 use crate::elector::orders::members::core_kind;
@@ -61,9 +61,9 @@ impl Connection {
         let what =
             if matches!(order, TokenOrder::Revoke { .. }) { "end of the token" } else { "token" };
         let outcome = self.shared.channels.tokens.order(order).await;
-        let result = if outcome.is_ok() { "done" } else { "refused" };
+        let result = outcome.as_ref().map_or_else(in_log, |_| "done");
         tracing::info!("{what} for {node} asked for by {}: {result}", self.caller);
-        outcome.map_err(refused)
+        outcome.map_err(Fault::from)
     }
 }
 

@@ -19,6 +19,7 @@ pub(super) fn tasks() -> Tasks {
     let tasks = Tasks::new(move |ask, ChangeTask { task, change, .. }| {
         let answer = match change {
             TaskChange::Pause => Ok(Done { text: format!("{task} is paused"), ..Done::default() }),
+            TaskChange::Resume => return false,
             _ => Err(format!("there is no task {task}")),
         };
         own.get().expect("set below").answered(ask, answer);
@@ -55,4 +56,7 @@ fn the_answer_of_the_worker_reaches_the_client() {
     assert_eq!(done.text, "sync is paused");
     let refused = client.change_task(&change(TaskChange::Run)).expect_err("impossible");
     assert_eq!(refused.to_string(), "there is no task sync");
+    assert_eq!(kind_of(&refused), RefusalKind::Refused);
+    let undelivered = client.change_task(&change(TaskChange::Resume)).expect_err("not taken");
+    assert_eq!(kind_of(&undelivered), RefusalKind::TryAgain);
 }
