@@ -4,7 +4,7 @@
 use control::interface::{ChangeMember, MemberChange};
 use control::model::Kind;
 use control::varlink::Fault;
-use election::{ClusterState, DEFAULT_PRIORITY};
+use election::{Address, ClusterState, DEFAULT_PRIORITY};
 
 use crate::elector::orders::MemberOrder;
 use crate::elector::orders::members::model_kind;
@@ -74,20 +74,38 @@ pub(super) fn steps(cluster: &ClusterState, file: &ClusterState) -> Vec<ChangeMe
             continue;
         };
         if old.address != new.address {
-            moved.extend(makes_room);
-            moved.push(ChangeMember::set_address(node, &address));
+            let steps = makes_room.chain([ChangeMember::set_address(node, &address)]).collect();
+            moved.push(Move { from: &old.address, to: &new.address, steps });
         }
         if old.returns_as.unwrap_or(old.kind) != new.kind {
             let into = if new.kind.votes() { &mut promoted } else { &mut demoted };
             into.push(ChangeMember::set_kind(node, kind));
         }
     }
-    [moved, added, promoted, demoted, last].concat()
+    [in_order(moved), added, promoted, demoted, last].concat()
+}
+
+/// The steps that give a member another address.
+struct Move<'a> {
+    from: &'a Address,
+    to: &'a Address,
+    steps: Vec<ChangeMember>,
+}
+
+/// Puts each move after the one that frees its address. Members that exchange addresses come last.
+fn in_order(mut moves: Vec<Move<'_>>) -> Vec<ChangeMember> {
+    let mut steps = Vec::new();
+    while !moves.is_empty() {
+        let can_go = |next: &Move<'_>| moves.iter().all(|other| other.from != next.to);
+        let next = moves.iter().position(can_go).unwrap_or_default();
+        steps.extend(moves.remove(next).steps);
+    }
+    steps
 }
 
 #[cfg(test)]
 mod tests {
-    use election::{Address, Member, Members, NodeId, Policy, Profile, Timing};
+    use election::{Member, Members, NodeId, Policy, Profile, Timing};
 
     use super::*;
 
@@ -137,6 +155,20 @@ mod tests {
         assert_eq!(steps(&cluster, &file), wanted);
         let wanted = [ChangeMember::remove("b"), ChangeMember::set_address("a", "host:2")];
         assert_eq!(steps(&cluster, &state(&[("a", 2, Voter)])), wanted);
+    }
+
+    #[test]
+    fn a_member_moves_after_the_one_whose_address_it_gets() {
+        use election::Kind::Voter;
+        let cluster = state(&[("a", 1, Voter), ("b", 2, Voter), ("c", 3, Voter)]);
+        let file = state(&[("a", 2, Voter), ("b", 3, Voter), ("c", 4, Voter)]);
+        let moved = ChangeMember::set_address;
+        let wanted = [moved("c", "host:4"), moved("b", "host:3"), moved("a", "host:2")];
+        assert_eq!(steps(&cluster, &file), wanted);
+        // No order works for an exchange. The leader refuses its first step.
+        let file = state(&[("a", 2, Voter), ("b", 1, Voter), ("c", 4, Voter)]);
+        let wanted = [moved("c", "host:4"), moved("a", "host:2"), moved("b", "host:1")];
+        assert_eq!(steps(&cluster, &file), wanted);
     }
 
     /// `apply` waits for the vote of the new member before the next removal.

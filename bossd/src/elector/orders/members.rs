@@ -163,7 +163,8 @@ pub(super) fn done(change: &MemberChange, before: &Members) -> (String, Option<S
             (text, undo)
         }
         MemberChange::SetKind { node, kind } => {
-            let was = before.find(node).map(|was| was.kind).filter(|was| was != kind);
+            let was = before.find(node).map(|was| was.returns_as.unwrap_or(was.kind));
+            let was = was.filter(|was| was != kind);
             let undo = was.map(|was| format!("{MEMBER} set-kind {node} {}", was.name()));
             (format!("the kind of {node} is {}", kind.name()), undo)
         }

@@ -59,6 +59,12 @@ fn each_change_says_what_comes_next_and_how_to_undo_it() {
     assert_eq!(text, "the kind of gamma is observer");
     assert_eq!(undo.as_deref(), Some("bossctl member set-kind gamma witness"));
     assert_eq!(told(&set_kind(model::Kind::Witness)).1, None, "nothing changes");
+    let gamma = election::NodeId::new("gamma");
+    let mut waiting = before.find(&gamma).expect("a member").clone();
+    (waiting.kind, waiting.returns_as) = (Kind::Observer, Some(Kind::Witness));
+    let waiting = before.with(&gamma, Some(waiting)).expect("valid");
+    let (_, undo) = done(&accepted(&set_kind(model::Kind::Observer)), &waiting);
+    assert_eq!(undo.as_deref(), Some("bossctl member set-kind gamma witness"), "its vote was due");
     let set_address = |address| MemberOrder::SetAddress { node: node(), address };
     let (text, undo) = told(&set_address("10.0.0.9:26770".to_owned()));
     assert!(text.contains("connect to gamma at 10.0.0.9:26770"), "{text}");
