@@ -8,7 +8,7 @@ use std::io::{self, Write as _};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-use election::ClusterId;
+use election::{ClusterId, Kind};
 
 use crate::args::Checking;
 use crate::config::{Clashes, Config, HooksConfig};
@@ -50,13 +50,18 @@ pub fn run(path: &Path, how: &Checking) -> u8 {
             return sysexits::CONFIG;
         }
     };
+    let present = (!how.elsewhere).then(|| settings_copy::present(&config)).flatten();
+    let kind = config.kind_with(present.as_ref().and_then(|it| it.kind_of(&config.node.name)));
     let HooksReport { text, mut wrong } =
-        if how.elsewhere { HooksReport::elsewhere(&config) } else { report(&config) };
+        if how.elsewhere { HooksReport::elsewhere(&config) } else { report(&config, kind) };
     let processes = (!how.elsewhere).then(sys::processes);
     let mut text = format!("{}{text}", config::report(&config, processes));
     // This is still in the section about hooks.
     if let Some((target, what)) = (!how.elsewhere).then(|| outlived(&config)).flatten() {
         let _ = writeln!(text, "  {target:<22} {what}");
+    }
+    if let Some(why) = config::lost_node_file(path).filter(|_| how.node_file.is_none()) {
+        let _ = writeln!(text, "\nwarning\n  {why}");
     }
     if let Some(why) = (!how.elsewhere).then(|| unusable_fence(&config)).flatten() {
         let _ = writeln!(text, "\nwarning\n  [fence] would fail, so a failover would wait: {why}");
@@ -72,7 +77,6 @@ pub fn run(path: &Path, how: &Checking) -> u8 {
         }
         Err(why) => wrong.push(why),
     }
-    let present = (!how.elsewhere).then(|| settings_copy::present(&config)).flatten();
     text.extend(present.and_then(|present| config::present_members(&config, &present)));
     if !clashes.warnings.is_empty() {
         let warnings = clashes.warnings.join("\n  ");
@@ -81,14 +85,17 @@ pub fn run(path: &Path, how: &Checking) -> u8 {
     wrong.extend(clashes.refused);
     wrong.extend(own_addresses::taken(&config));
     if !how.elsewhere {
-        wrong.extend(network::check(&config));
+        // The file of a witness may describe the job of the others.
+        if kind != Kind::Witness {
+            wrong.extend(network::check(&config));
+        }
         let store = store_files::check(&config);
         if let Ok(Some(warning)) = &store {
             let _ = writeln!(text, "\nwarning\n  {warning}");
         }
         wrong.extend(store.and_then(|_| store_files::PresentStore::default().check(&config)).err());
     }
-    if let Some(processes) = processes.filter(|_| settings_copy::may_be_boss(&config)) {
+    if let Some(processes) = processes.filter(|_| kind == Kind::Voter) {
         let fence = config.cluster.state.timing.fence;
         match HooksConfig::check_processes(fence, processes) {
             Ok(()) => {}

@@ -47,12 +47,12 @@ const COMPANIONS: [(&str, &str); 17] = [
     ),
 ];
 
-const A_CHECK: &str = "name = \"a\"\nprocess = \"x\"";
+const A_CHECK: &str = "name = \"a\"\nrun = [\"/bin/x\"]";
 
 /// Keys that cannot stand beside another one of their section.
 const ALTERNATIVES: [&str; 7] = [
     "role.count",
-    "check.run",
+    "check.process",
     "check.unit",
     "check.file",
     "check.interface",

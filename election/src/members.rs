@@ -14,6 +14,7 @@ pub const MOST_MEMBERS: usize = 300;
 /// The priority of a member without a configured one.
 pub const DEFAULT_PRIORITY: u8 = 100;
 
+/// A kind with more rights comes first in the order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Kind {
     /// Votes and can become boss.

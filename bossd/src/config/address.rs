@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::net::{IpAddr, Ipv4Addr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::str::FromStr;
 
 use election::{Address, NodeId};
@@ -134,6 +134,15 @@ pub(super) fn check_addresses(
                 refuse(&for_ipv6, "IPv4", problems);
             }
         }
+        if let Some(Located { value: true, at }) = &broadcast
+            && addresses.iter().any(|address| address.ip.is_ipv4())
+            && addresses.iter().all(|address| address.broadcast().is_none())
+            && !problems.has_run
+        {
+            let message = "`broadcast` has no effect on an address without a network";
+            let help = "add the length of the prefix, as in \"192.0.2.10/24\", or remove the key";
+            problems.add(at, Mistake::new(message, help));
+        }
         Some(AddressConfig {
             addresses,
             interface: interface.map(|given| given.value.to_owned()),
@@ -166,9 +175,11 @@ fn check_list(
     let mut addresses = Vec::new();
     for Located { value: text, at } in given {
         let parsed = parse_address(text).and_then(|address| of_no_member(address, members));
+        let parsed = if problems.has_run { parsed } else { parsed.and_then(not_for_broadcasts) };
         let Some(Located { value: address, at }) = problems.accept(parsed, at) else { continue };
         if let Some(first) = known.get(&address.ip) {
-            let message = format!("{} is already on {}", address.ip, problems.line(first));
+            let message =
+                format!("{} is already on {}", address.ip, problems.line_from(&at, first));
             problems.add(&at, Mistake::new(message, "remove one of the two"));
         } else if known.len() == MOST_ADDRESSES {
             let message = format!("there are more than {MOST_ADDRESSES} virtual addresses");
@@ -203,6 +214,31 @@ fn parse_address(text: &str) -> Result<VirtualIp, Mistake> {
     };
     let help = "write the address that clients connect to";
     Err(Mistake::new(format!("{} {why}", quoted(text)), help))
+}
+
+fn not_for_broadcasts(address: VirtualIp) -> Result<VirtualIp, Mistake> {
+    if address.broadcast().is_none_or(|last| last != address.ip) {
+        return Ok(address);
+    }
+    let message = format!("{address} is the broadcast address of its network");
+    Err(Mistake::new(message, "write the address that clients connect to"))
+}
+
+/// Refuses a virtual address in `[node] listen`: a server could not start before it is boss.
+pub(super) fn check_listen(
+    node: &Table<'_>,
+    addresses: &[AddressConfig],
+    problems: &mut Problems<'_>,
+) {
+    let Some(Located { value, at }) = node.value("listen") else { return };
+    let Some(listen) = value.as_str().and_then(|text| text.parse::<SocketAddr>().ok()) else {
+        return;
+    };
+    let mut all = addresses.iter().flat_map(|section| &section.addresses);
+    if all.any(|address| address.ip == listen.ip()) && !problems.has_run {
+        let message = format!("{} is a virtual address, which only the boss has", listen.ip());
+        problems.add(&at, Mistake::new(message, "listen on the server's own address"));
+    }
 }
 
 /// If a member used the address itself, it would lose its connections when the boss moves.

@@ -8,7 +8,7 @@ use election::{
     MemberChanges, Members, MembersError, NodeId, Policy, Span, WhenAllFail,
 };
 
-use super::address::check_addresses;
+use super::address::{check_addresses, check_listen};
 use super::canonical::{LONGEST_CANONICAL, canonical_of};
 use super::discovery::check_discovery;
 use super::error::quoted;
@@ -105,6 +105,7 @@ fn check(
     // A leader may add servers that announce themselves.
     let discovery = if follows.is_some() { DiscoveryConfig::default() } else { discovery };
     let addresses = check_addresses(&documents.repeated("address"), &listed.heads, problems);
+    check_listen(&node_table, &addresses, problems);
     check_place(&documents.repeated("member"), &listed.heads, &addresses, problems);
     let checks = check_checks(&documents.repeated("check"), &sources.directory, problems);
     let mut tasks =

@@ -4,17 +4,18 @@
 
 mod form;
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use control::report::TO_FILL_IN;
 use election::Span;
 use toml::de::{DeTable, DeValue};
 
-use super::Sources;
 use super::error::{Place, quoted};
 use super::keys::{Scope, Section, nearest, section};
 use super::problems::{ConfigFile, Located, Location, Problems};
 use super::values::{A_TIME, Mistake};
+use super::{Sources, VirtualIp};
 use form::{check_form, check_keys, cluster_wide, parse_toml, unknown_section};
 
 /// Both files, parsed, with known sections and keys only.
@@ -126,20 +127,25 @@ impl<'d> Table<'d> {
         self.layers.first().map(|(at, _)| at)
     }
 
-    /// The key by which a repeated section is known, and its texts.
-    fn identity(&self) -> Option<(&'static str, Vec<&'d str>)> {
+    /// The key by which a repeated section is known, and its texts. The order and the spelling of
+    /// addresses do not count.
+    fn identity(&self) -> Option<(&'static str, BTreeSet<String>)> {
         let names = self.section.names();
         let given = names.iter().find_map(|key| Some((*key, self.value(key)?.value)));
         let Some((key, value)) = given else {
             // A section that can stand alone has a default name.
-            return (!self.section.repeated).then(|| (names[0], Vec::new()));
+            return (!self.section.repeated).then(|| (names[0], BTreeSet::new()));
         };
         let texts = match (value.as_str(), value.as_array()) {
             (Some(text), _) => Some(vec![text]),
             (None, Some(list)) => list.iter().map(|item| item.get_ref().as_str()).collect(),
             (None, None) => None,
         };
-        Some((key, texts?))
+        let usual = |text: &str| match text.parse::<VirtualIp>() {
+            Ok(address) if key == "address" => address.to_string(),
+            _ => text.to_owned(),
+        };
+        Some((key, texts?.into_iter().map(usual).collect()))
     }
 
     /// The header as it is written in the file.

@@ -315,6 +315,17 @@ pub fn read_with(path: &Path, node_file: Option<&Path>) -> Result<Sources, Confi
     Ok(Sources { cluster, node, directory, own_address: None })
 }
 
+/// Returns a warning if the node.toml beside this cluster.toml is a link without a target. That can be
+/// intended, or its disk is not mounted.
+pub fn lost_node_file(path: &Path) -> Option<String> {
+    let link = path.with_file_name(NODE_FILE);
+    let target = link.read_link().ok().filter(|_| matches!(link.try_exists(), Ok(false)))?;
+    let (link, target) = (link.display(), target.display());
+    Some(format!(
+        "{link} is a link to {target}, which does not exist, so none of its settings apply"
+    ))
+}
+
 /// Reads one file. Returns `None` if it does not exist.
 fn read_file(path: &Path) -> Result<Option<Source>, ConfigError> {
     let unreadable = |error: io::Error| ConfigError::of_reading(path, &error);

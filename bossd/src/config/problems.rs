@@ -96,6 +96,12 @@ impl<'s> Problems<'s> {
         format!("line {}", Place::of(self.source(at.file), at.span.clone()).line)
     }
 
+    /// The same for a message about the place `from`, which can be in the other file.
+    pub(super) fn line_from(&self, from: &Location, at: &Location) -> String {
+        let file = self.source(at.file).path.file_name().filter(|_| at.file != from.file);
+        self.line(at) + &file.map_or_default(|file| format!(" of {}", file.display()))
+    }
+
     /// Returns the file, the line and the column of a place.
     pub(super) fn place(&self, at: &Location) -> (PathBuf, Place) {
         let source = self.source(at.file);

@@ -74,6 +74,31 @@ fn other_ip_version(config: &Config) -> Option<String> {
     Some(format!("{name} cannot be reached: {}", ip_version::only_one(listen)))
 }
 
+/// Returns a warning if only some members are on loopback. Each other server would dial itself.
+fn on_loopback(config: &Config) -> Option<String> {
+    let with_ip = || {
+        real_members(&config.cluster.state.members).filter_map(|(name, member)| {
+            match member.address {
+                Address::Ip(address) => Some((name, address.ip().is_loopback())),
+                _ => None,
+            }
+        })
+    };
+    let (name, _) = with_ip().find(|(_, is_loopback)| *is_loopback)?;
+    let has_others = with_ip().any(|(_, is_loopback)| !is_loopback);
+    has_others.then(|| format!("{name} has a loopback address, which other hosts cannot reach"))
+}
+
+/// Returns a warning if the state directory is that of the configuration or one above it.
+fn shared_directory(config: &Config) -> Option<String> {
+    let file = std::path::absolute(config.files.first()?).ok()?;
+    file.starts_with(&config.node.state_directory).then(|| {
+        "the state directory holds the configuration, and bossd gives its entries to the user of the \
+         elector: use a directory of its own"
+            .to_owned()
+    })
+}
+
 struct ReportText(String);
 
 impl ReportText {
@@ -99,7 +124,9 @@ impl ReportText {
             };
             self.line(&format!("member {name}"), &what);
         }
-        if let Some(warning) = other_ip_version(config) {
+        for warning in
+            [other_ip_version, on_loopback, shared_directory].iter().filter_map(|find| find(config))
+        {
             self.line("warning", &warning);
         }
         let order = ranking(&state.members, &state.policy.prefer, |_, m| m.kind == Kind::Voter);

@@ -22,7 +22,12 @@ use super::{
 impl ClusterConfig {
     /// Returns whether a member of this name can be boss.
     pub fn has_voter(&self, name: &NodeId) -> bool {
-        self.state.members.find(name).is_some_and(|member| member.kind == Kind::Voter)
+        self.kind_of(name) == Some(Kind::Voter)
+    }
+
+    /// Returns `None` if no member has this name.
+    pub fn kind_of(&self, name: &NodeId) -> Option<Kind> {
+        self.state.members.find(name).map(|member| member.kind)
     }
 }
 
@@ -32,10 +37,11 @@ impl Config {
         self.cluster.has_voter(&self.node.name)
     }
 
-    /// Returns whether this server only votes. Its file may still describe the job of the others.
-    pub fn is_witness(&self) -> bool {
-        let me = self.cluster.state.members.find(&self.node.name);
-        me.is_some_and(|me| me.kind == Kind::Witness)
+    /// Returns the kind for which this server must be prepared: that in its file or the `present` one,
+    /// whichever has more rights. The file of a server that has joined calls it an observer for ever.
+    pub fn kind_with(&self, present: Option<Kind>) -> Kind {
+        let kinds = self.cluster.kind_of(&self.node.name).into_iter().chain(present);
+        kinds.min().unwrap_or(Kind::Observer)
     }
 }
 
@@ -56,6 +62,12 @@ pub(super) fn check_node(
     let places = DefaultDirectories::of(directory);
     let state_directory = check_path(table, "state-directory", &places.state, directory, problems);
     let run_directory = check_path(table, "run-directory", &places.run, directory, problems);
+    // Each has a file `lock`.
+    if state_directory == run_directory && !problems.has_run {
+        let at = table.place_of("state-directory").or_else(|| table.place_of("run-directory"));
+        let message = "the state directory is the run directory too";
+        problems.add_near(at.as_ref(), Mistake::new(message, "give each a directory of its own"));
+    }
     let realtime = table.choice("realtime", &[("auto", true), ("off", false)], problems);
     let attaches = table.boolean("attach", problems).is_some_and(|given| given.value);
     let (name, at) = match given {

@@ -319,7 +319,7 @@ fn assemble(
     let store = StoreMember::start(&config, start.store.clone(), helpers)
         .map_err(system("starting the thread for the store"))?;
     let (storage_sender, storage_events) = mpsc::unbounded_channel();
-    let dir = dir.with_settings_file(&config.cluster.name);
+    let dir = dir.with_settings_file(&config.cluster.name, &start.sources.directory);
     let storage = Storage::spawn(dir, storage_sender).map_err(system("starting the storage"))?;
     let (name, attach) = (config.cluster.name.clone(), config.node.attach);
     let mut background = Background::new(start, config, cluster);

@@ -129,6 +129,9 @@ impl Environment {
             for clash in clashes.all() {
                 warn!("{clash}");
             }
+            if let Some(lost) = config::lost_node_file(path) {
+                warn!("{lost}");
+            }
         }
         let target = Target::of_instance(&config).map(Rc::new);
         let stand_in =

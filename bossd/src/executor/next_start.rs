@@ -18,6 +18,7 @@ use super::tls_files;
 use crate::args::DEFAULT_FILE;
 use crate::config::{self, Config, ConfigError, Place};
 use crate::hooks::report::report;
+use crate::state::settings_copy;
 use crate::tls::TlsError;
 use crate::{journal, sys};
 
@@ -174,7 +175,7 @@ fn check_values(found: &Config, in_use: &Config) -> Result<(), Wrong> {
         }
     }
     if hooks.directory != in_use.hooks.directory && !in_use.node.shadow {
-        let first = report(found).wrong.into_iter().next();
+        let first = report(found, settings_copy::kind(found)).wrong.into_iter().next();
         first.map_or(Ok(()), Err).map_err(wrong("hooks", "directory"))?;
     }
     Ok(())

@@ -53,8 +53,8 @@ pub(super) struct Readiness {
     check: PeriodicCheck<HookCheckResult>,
     /// When the running check began.
     began: Option<Moment>,
-    /// The cluster has made this server a voter, whatever its file says.
-    is_made_voter: bool,
+    /// The kind of this server in the cluster, once the elector has told it.
+    kind: Option<Kind>,
     may_set_addresses: bool,
 }
 
@@ -99,14 +99,14 @@ impl Readiness {
             changed,
             check,
             began,
-            is_made_voter: false,
+            kind: None,
             may_set_addresses: crate::sys::may_set_addresses(),
         }
     }
 
-    /// Sets whether this server can become boss, although its file says otherwise.
-    pub(super) fn set_voter(&mut self, is_voter: bool) {
-        if std::mem::replace(&mut self.is_made_voter, is_voter) != is_voter {
+    /// Sets the kind of this server in the cluster.
+    pub(super) fn set_kind(&mut self, kind: Kind) {
+        if self.kind.replace(kind) != Some(kind) {
             self.check.hurry(Moment::default());
         }
     }
@@ -181,7 +181,7 @@ impl Readiness {
 
     /// Returns an error if a promote would lack the right to set the virtual addresses.
     fn has_rights(&self) -> Result<(), String> {
-        let is_voter = self.is_made_voter || self.config.may_be_boss();
+        let is_voter = self.config.kind_with(self.kind) == Kind::Voter;
         if !is_voter || self.config.addresses.is_empty() || self.may_set_addresses {
             return Ok(());
         }
@@ -238,8 +238,8 @@ impl Readiness {
     #[allow(clippy::disallowed_methods, reason = "the check is on a thread")]
     fn seen(&mut self, now: Moment) -> Option<HookCheckResult> {
         if self.check.is_due(now) {
-            let (question, survivors) = (HookCheckInput::of(&self.config), self.survivors.clone());
-            let question = if self.is_made_voter { question.for_voter() } else { question };
+            let question = HookCheckInput::of(&self.config, self.kind);
+            let survivors = self.survivors.clone();
             self.check.start(now, move || {
                 survivors.look();
                 Some(question.ask())
@@ -270,12 +270,13 @@ impl Readiness {
 }
 
 impl HookCheckInput {
-    pub(super) fn of(config: &Config) -> Self {
-        let me = config.cluster.state.members.find(&config.node.name);
+    /// `present` is the kind of this server in the cluster, if it is known.
+    pub(super) fn of(config: &Config, present: Option<Kind>) -> Self {
+        let kind = config.kind_with(present);
         Self {
             directory: config.hooks.directory.clone(),
-            needs_none: me.is_some_and(|member| member.kind != Kind::Voter),
-            needs_scripts: !config.is_witness(),
+            needs_none: kind != Kind::Voter,
+            needs_scripts: kind != Kind::Witness,
             keepalived: config.keepalived.clone(),
             run_directory: config.node.record_directory(),
         }

@@ -87,7 +87,7 @@ pub fn check(config: &Config) -> Result<Option<String>, String> {
         return Ok(None);
     };
     match check_place(config, &files, &place) {
-        Err(why) if !settings_copy::has_vote(config) => {
+        Err(why) if !settings_copy::kind(config).votes() => {
             Ok(Some(format!("{why}. This server needs that only before it gets a vote")))
         }
         result => result,

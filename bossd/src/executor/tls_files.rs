@@ -79,7 +79,9 @@ pub fn report(config: &Config, elsewhere: bool) -> Result<String, String> {
     let now = UnixTime::now();
     let found = read(tls).map_err(lines)?;
     // A witness or an observer may run as another user, to whom the key belongs.
-    if let Some(owner) = owner_beside_root(config).filter(|_| settings_copy::may_be_boss(config)) {
+    if let Some(owner) = owner_beside_root(config)
+        && settings_copy::kind(config) == election::Kind::Voter
+    {
         let path = tls.key.display();
         return Err(format!(
             "{path} belongs to {owner}, who can read and change it; for a bossd that runs as \

@@ -153,6 +153,8 @@ pub(super) struct Transitions {
     has_reason_of_promote: bool,
     /// The boss that the elector follows. `facts` can name an earlier one.
     followed: Option<String>,
+    /// The kind of this node in the cluster, once the elector has told it.
+    kind: Option<election::Kind>,
 }
 
 impl Transitions {
@@ -214,6 +216,7 @@ impl Transitions {
             facts,
             has_reason_of_promote: false,
             followed: None,
+            kind: None,
         }
     }
 
@@ -374,7 +377,7 @@ impl Transitions {
     }
 
     fn disks(&self) -> Disks {
-        Disks::of(&self.config, self.target.as_deref())
+        Disks::of(&self.config, self.kind, self.target.as_deref())
     }
 
     fn facts_for(&self, event: HookEvent, epoch: Epoch, state: HookState) -> HookContext {

@@ -6,12 +6,13 @@ use std::fmt::Write as _;
 use std::io::ErrorKind;
 use std::path::Path;
 
+use election::Kind;
+
 use super::directory::{DirectoryError, HookDirectory};
 use super::trust::Distrust;
 use super::{keepalived, startable};
 use crate::account::{Account, NoAccount};
 use crate::config::{CheckKind, Config};
-use crate::state::settings_copy;
 
 #[derive(Debug)]
 pub struct HooksReport {
@@ -67,16 +68,16 @@ impl HooksReport {
     }
 }
 
-/// Checks the hooks. This waits for their disks.
-pub fn report(config: &Config) -> HooksReport {
+/// Checks the hooks for a member of this kind. This waits for their disks.
+pub fn report(config: &Config, kind: Kind) -> HooksReport {
     let mut report = HooksReport::begun(config);
     let mut refused = keepalived::refused(&config.keepalived);
     refused.retain(|refused| !is_about_this_shell(&refused.reason));
-    if config.is_witness() && !std::mem::take(&mut refused).is_empty() {
+    if kind == Kind::Witness && !std::mem::take(&mut refused).is_empty() {
         report.line("scripts", "some cannot run here, so none is called: a witness needs none");
     }
     let mut unread = None;
-    if settings_copy::may_be_boss(config) || config.hooks.directory.exists() {
+    if kind == Kind::Voter || config.hooks.directory.exists() {
         match HookDirectory::read(&config.hooks.directory) {
             Ok(found) => {
                 for hook in &found.hooks {
@@ -103,7 +104,7 @@ pub fn report(config: &Config) -> HooksReport {
     for why in report.wrong.clone() {
         report.line("never becomes boss", &why);
     }
-    if config.is_witness() {
+    if kind == Kind::Witness {
         // Its readers, checks and tasks decide nothing.
         return report;
     }
@@ -181,17 +182,17 @@ mod tests {
             fs::set_permissions(hooks.join(name), fs::Permissions::from_mode(0o755)).expect("ours");
         }
         let config = config(home.path());
-        let HooksReport { text, wrong } = report(&config);
+        let HooksReport { text, wrong } = report(&config, config.kind_with(None));
         assert!(wrong.is_empty(), "{wrong:?}");
         assert!(text.contains("  10-a                   runs\n"), "{text}");
         assert!(text.contains("20-b.bak               does not run: it is a copy"), "{text}");
         assert!(!text.contains("never becomes boss"), "{text}");
         fs::write(hooks.join("10-a"), "").expect("ours");
-        let found = report(&config);
+        let found = report(&config, config.kind_with(None));
         assert!(found.text.contains("never becomes boss     "), "{found:?}");
         assert_eq!(found.wrong.len(), 1, "{found:?}");
         fs::remove_dir_all(&hooks).expect("ours");
-        let found = report(&config);
+        let found = report(&config, config.kind_with(None));
         assert!(found.wrong[0].contains("mkdir -p"), "{found:?}");
         assert!(HooksReport::elsewhere(&config).wrong.is_empty());
     }
@@ -225,7 +226,8 @@ mod tests {
         let lines = format!("[[check]]\nname = \"web\"\nrun = [\"{}\"]\n", script.display());
         for (text, is_named) in [("pidof nginx\n", true), ("#!/bin/sh\npidof nginx\n", false)] {
             fs::write(&script, text).expect("ours");
-            let HooksReport { text, wrong } = report(&config_with(home.path(), &lines));
+            let HooksReport { text, wrong } =
+                report(&config_with(home.path(), &lines), Kind::Voter);
             assert_eq!(
                 text.contains("check web              would always fail"),
                 is_named,
@@ -250,7 +252,7 @@ mod tests {
                  notify-fifo-script = \"/bin/true\"\n"
             ),
         );
-        let HooksReport { text, wrong } = report(&config);
+        let HooksReport { text, wrong } = report(&config, config.kind_with(None));
         assert!(text.contains("  notify                 /bin/true runs as root\n"), "{text}");
         assert!(text.contains("  notify-fifo            /run/x gets a line"), "{text}");
         assert!(!text.contains("never becomes boss"), "{text}");

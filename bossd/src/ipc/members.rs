@@ -13,6 +13,15 @@ pub struct ListedMember {
     pub presence: Presence,
 }
 
+/// How a kind of the election is sent.
+#[derive(Serialize, Deserialize)]
+#[serde(remote = "election::Kind")]
+pub(super) enum KindDoc {
+    Voter,
+    Witness,
+    Observer,
+}
+
 impl ListedMember {
     pub fn of(member: &Member) -> Self {
         let kind = match member.kind {

@@ -13,6 +13,7 @@ pub mod tokens;
 
 pub use channel::{Receiver, Sender, channel, read, to_frame};
 pub use health_report::{HealthDoc, HealthReport};
+use members::KindDoc;
 pub use members::ListedMember;
 pub use permit::{MomentDoc, PermitDoc, ReportDoc};
 pub use renewal_messages::{RenewalNews, RenewalOrder};
@@ -306,8 +307,8 @@ pub enum ToExecutor {
         ask: u64,
         question: Question,
     },
-    /// Whether this node can become boss, although its file says that it cannot.
-    CanBeBoss(bool),
+    /// The kind of this node in the cluster, if its file does not call it a voter.
+    OwnKind(#[serde(with = "KindDoc")] election::Kind),
     /// The members, after each change: for the `members` hooks.
     Members {
         /// Passed to the hooks. The executor sets the reason.

@@ -309,6 +309,11 @@ const WITHOUT_KIND: &[(&str, &str, &str)] = &[
     ),
     (
         "executor/environment.rs",
+        "{lost}",
+        "the link may be meant to have no target; `bossd --check` says it too",
+    ),
+    (
+        "executor/environment.rs",
         "{clash}",
         "about another cluster on this server; `bossd --check` and a reload say it too",
     ),

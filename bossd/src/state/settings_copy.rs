@@ -8,7 +8,7 @@ use std::io::{self, Read as _, Write as _};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-use election::{ClusterId, ClusterState, NodeId};
+use election::{ClusterId, ClusterState, Kind, NodeId};
 
 use crate::config::{self, ClusterConfig, Source, Sources, cluster_toml};
 
@@ -80,16 +80,9 @@ pub fn present(config: &config::Config) -> Option<ClusterConfig> {
     SettingsCopy::parse(&read(&config.tls.certificate)?, &config.node.name)?.cluster
 }
 
-/// Returns whether this server can be boss by its file or by the copy. The file of a server that has joined
-/// calls it an observer for ever.
-pub fn may_be_boss(config: &config::Config) -> bool {
-    config.may_be_boss() || present(config).is_some_and(|it| it.has_voter(&config.node.name))
-}
-
-/// The same for a vote, which a witness has too.
-pub fn has_vote(config: &config::Config) -> bool {
-    let votes = |cluster: &ClusterConfig| cluster.state.members.has_vote(&config.node.name);
-    votes(&config.cluster) || present(config).as_ref().is_some_and(votes)
+/// Returns the kind for which this server must be prepared, by its file and by the copy.
+pub fn kind(config: &config::Config) -> Kind {
+    config.kind_with(present(config).and_then(|present| present.kind_of(&config.node.name)))
 }
 
 /// Writes the copy durably, unless the file has this text already.
@@ -112,7 +105,7 @@ pub fn write(certificate: &Path, text: &str) -> io::Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use election::{Address, Kind, Member, Members, Policy, Profile, Span, Timing};
+    use election::{Address, Member, Members, Policy, Profile, Span, Timing};
 
     use super::*;
 

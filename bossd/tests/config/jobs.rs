@@ -53,6 +53,13 @@ fn an_entry_of_node_toml_changes_the_one_with_its_name_or_is_another_one() {
     assert_eq!(checks, [("web", 3), ("inside", 1)]);
     assert_eq!(config.checks[0].weight, Some(-50));
     assert_eq!(config.checks[0].kind, CheckKind::Unit("nginx.service".to_owned()));
+
+    let spelt = "[[address]]\naddress = [\"2001:DB8:0::10\", \"192.0.2.10/32\"]\nlabel = \"web\"\n";
+    let [address] = valid(&cluster, Some(spelt)).addresses.try_into().expect("one section");
+    assert_eq!(address.interface.as_deref(), Some("eth0"));
+    let error =
+        parse(&cluster, Some("[[address]]\naddress = \"192.0.2.10\"\n")).expect_err("twice");
+    assert!(error.to_string().contains("is already on line 17 of cluster.toml"), "{error}");
 }
 
 #[test]
@@ -73,6 +80,28 @@ fn mistakes_are_answered_with_a_remedy() {
             "`label` has no effect on IPv6",
             "remove it",
         ),
+        ("[[address]]\naddress = \"192.0.2.255/24\"\n", "is the broadcast address", "clients"),
+        (
+            "[[address]]\naddress = \"192.0.2.1\"\nbroadcast = true\n",
+            "`broadcast` has no effect",
+            "192.0.2.10/24",
+        ),
+        (
+            "[[address]]\naddress = \"192.0.2.1\"\n[node]\nlisten = \"192.0.2.1:7\"\n",
+            "only the boss has",
+            "own address",
+        ),
+        (
+            "[[check]]\nname = \"a\"\nprocess = \"x\"\nuser = \"www\"\n",
+            "`user` has no effect on a check with `process`",
+            "only for `run`",
+        ),
+        (
+            "[[check]]\nname = \"a\"\nunit = \"x\"\ntimeout = \"5s\"\n",
+            "`timeout` has no effect on a check with `unit`",
+            "only for `run`",
+        ),
+        ("[node]\nstate-directory = \"/run/boss/\"\n", "is the run directory too", "of its own"),
         ("[[check]]\nname = \"a\"\n", "does not say what to look at", "process ="),
         (
             "[[check]]\nname = \"a\"\nprocess = \"x\"\nunit = \"x\"\n",

@@ -112,3 +112,25 @@ fn a_member_with_the_other_version_of_ip_is_named_with_the_remedy() {
     assert!(said.contains("beta cannot be reached") && said.contains(remedy), "{said}");
     assert!(!report(&format!("node.{remedy}")).contains("cannot be reached"));
 }
+
+#[test]
+fn a_member_on_loopback_beside_members_on_other_hosts_is_named() {
+    let report = |text: &str| config::report(&valid(text, None), None);
+    let warning = "beta has a loopback address";
+    assert!(report(&with("").replace("10.0.0.2", "127.0.0.1")).contains(warning));
+    assert!(!report(&with("").replace("10.0.0.", "127.0.0.")).contains("loopback"));
+}
+
+#[test]
+fn a_state_directory_that_holds_the_configuration_is_named() {
+    let report = |directory: &str| {
+        let node = format!("[node]\nstate-directory = \"{directory}\"\n");
+        let mut sources = sources(&with(""), Some(&node));
+        sources.cluster.path = "/etc/boss/cluster.toml".into();
+        config::report(&config::parse(&sources, "alpha").expect("valid"), None)
+    };
+    for directory in [".", "/etc/boss/", "/etc"] {
+        assert!(report(directory).contains("holds the configuration"), "{directory}");
+    }
+    assert!(!report("state").contains("holds the configuration"));
+}

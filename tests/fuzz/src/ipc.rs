@@ -57,7 +57,7 @@ fn obey(mut rest: &[u8]) {
             | ToExecutor::Taken(_)
             | ToExecutor::Fence(_)
             | ToExecutor::MaySleep
-            | ToExecutor::CanBeBoss(_)
+            | ToExecutor::OwnKind(_)
             | ToExecutor::CannotStart(_)
             | ToExecutor::LookUp { .. }
             | ToExecutor::Members { .. }

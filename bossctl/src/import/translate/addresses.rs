@@ -278,6 +278,7 @@ fn refusal(address: &Address, owner: Option<&str>, before: usize) -> Option<Stri
     let is_network = |ip: Ipv4Addr| {
         (1..=30).contains(&prefix) && ip.to_bits().checked_shl(prefix.into()) == Some(0)
     };
+    let is_last = |ip: Ipv4Addr| is_network(!ip);
     if let Some(owner) = owner {
         return Some(format!("it is the own address of {owner}, and only others can move"));
     }
@@ -286,7 +287,7 @@ fn refusal(address: &Address, owner: Option<&str>, before: usize) -> Option<Stri
         ip if ip.is_unspecified() => "it means every address of a host",
         ip if ip.is_multicast() => "it is a multicast address",
         ip if ip.is_loopback() => "it is only reachable on its own host",
-        IpAddr::V4(ip) if ip.is_broadcast() => "it is a broadcast address",
+        IpAddr::V4(ip) if ip.is_broadcast() || is_last(ip) => "it is a broadcast address",
         IpAddr::V4(ip) if is_network(ip) => "it is the address of a network, not of a host",
         IpAddr::V6(ip) if ip.to_ipv4_mapped().is_some() => "it is an IPv4 address in another form",
         _ if before >= MOST_ADDRESSES => {

@@ -149,9 +149,8 @@ impl Driver {
             self.background.set_members(before, &state.members);
             self.authorities.forget_removed(&state.members);
             let me = state.members.find(self.background.me());
-            let is_voter = me.is_some_and(|me| me.kind == Kind::Voter);
             if !self.background.config().may_be_boss() {
-                self.executor.send(ToExecutor::CanBeBoss(is_voter));
+                self.executor.send(ToExecutor::OwnKind(me.map_or(Kind::Observer, |me| me.kind)));
             }
         }
     }

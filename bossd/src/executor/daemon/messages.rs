@@ -1,7 +1,7 @@
 //! Handles the messages from the elector: permits and orders for the permit machine, facts for hooks,
 //! and requests for work that needs privileges or programs.
 
-use election::{Epoch, Moment};
+use election::{Epoch, Kind, Moment};
 
 use super::Daemon;
 use crate::executor::runner::Runner;
@@ -17,8 +17,10 @@ impl Daemon {
                 self.transitions.learn_promote(facts);
                 self.machine.borrow_mut().handle_permit(now, permit.into());
             }
-            ToExecutor::CanBeBoss(is_voter) => {
-                self.readiness.set_voter(is_voter);
+            ToExecutor::OwnKind(kind) => {
+                self.readiness.set_kind(kind);
+                self.transitions.set_kind(kind);
+                let is_voter = kind == Kind::Voter;
                 if let Some(stand_in) = self.environment.stand_in.as_ref().filter(|_| is_voter) {
                     drop(stand_in.start_once());
                 }

@@ -10,7 +10,7 @@ use crate::executor::record::Record;
 
 /// Returns what keeps this server from having the virtual addresses.
 pub(crate) fn check(config: &Config) -> Vec<String> {
-    if config.addresses.is_empty() || config.is_witness() {
+    if config.addresses.is_empty() {
         return Vec::new();
     }
     // In a sandbox, the kernel may not answer. That says nothing about bossd.

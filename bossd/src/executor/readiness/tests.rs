@@ -109,11 +109,11 @@ fn a_server_that_has_joined_needs_its_hook_directory_as_soon_as_it_is_a_voter() 
     let bench = Bench::new().joined();
     std::fs::remove_dir_all(bench.path("hooks.d")).expect("ours");
     let config = bench.environment().config.clone();
-    let ready = |is_voter| {
+    let ready = |kind| {
         let mut readiness = Readiness::new(config.clone(), None, Survivors::default());
-        readiness.set_voter(is_voter);
+        readiness.set_kind(kind);
         told(&mut readiness, at(1))
     };
-    assert_eq!(ready(false), Ok(()));
-    assert!(ready(true).is_err_and(|why| why.contains("hooks.d")));
+    assert_eq!(ready(Kind::Observer), Ok(()));
+    assert!(ready(Kind::Voter).is_err_and(|why| why.contains("hooks.d")));
 }

@@ -60,10 +60,14 @@ struct TargetHook {
 }
 
 impl Disks {
-    pub(super) fn of(config: &Config, target: Option<&Target>) -> Self {
+    pub(super) fn of(
+        config: &Config,
+        kind: Option<election::Kind>,
+        target: Option<&Target>,
+    ) -> Self {
         Self {
             shadow: config.node.shadow,
-            question: HookCheckInput::of(config),
+            question: HookCheckInput::of(config, kind),
             hooks: config.hooks.directory.clone(),
             home: config.node.record_directory(),
             record: Record::of_hooks(&config.node.record_directory()),

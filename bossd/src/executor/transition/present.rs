@@ -1,7 +1,7 @@
 //! Keeps the facts for hooks and tasks up to date between two transitions. The elector sends all facts
 //! with a promote, demote or follow, but other events can come days later.
 
-use election::Epoch;
+use election::{Epoch, Kind};
 
 use super::Transitions;
 use crate::ipc::HookFacts;
@@ -10,6 +10,11 @@ impl Transitions {
     /// Stores which boss the elector follows now.
     pub(in crate::executor) fn set_followed(&mut self, boss: Option<String>) {
         self.followed = boss;
+    }
+
+    /// Stores the kind of this node in the cluster.
+    pub(in crate::executor) fn set_kind(&mut self, kind: Kind) {
+        self.kind = Some(kind);
     }
 
     /// Returns whether another node has become boss since these facts.

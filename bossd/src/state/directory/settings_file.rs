@@ -1,7 +1,8 @@
 //! The file `cluster.toml` in the state directory: the cluster's present settings, for operators.
 //! bossd writes it at each change, and never reads it.
 
-use std::path::PathBuf;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use tracing::warn;
@@ -24,9 +25,14 @@ pub(super) struct SettingsFile {
 }
 
 impl StateDir {
-    /// Writes the settings of this cluster to a file of their own from now on.
+    /// Writes the settings of this cluster to a file of their own from now on, unless this is the
+    /// directory of the `configuration`, whose file has the same name.
     #[must_use]
-    pub fn with_settings_file(mut self, cluster: &str) -> Self {
+    pub fn with_settings_file(mut self, cluster: &str, configuration: &Path) -> Self {
+        let identity = |path: &Path| path.metadata().ok().map(|found| (found.dev(), found.ino()));
+        if identity(configuration).is_some_and(|it| Some(it) == identity(&self.path)) {
+            return self;
+        }
         self.settings = Some(SettingsFile {
             cluster: cluster.to_owned(),
             directory: self.path.clone(),

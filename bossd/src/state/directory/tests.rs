@@ -270,7 +270,7 @@ fn the_storage_thread_reports_the_result_of_each_write() {
 fn the_present_settings_are_in_a_file_that_can_be_copied() {
     let bench = Bench::new();
     let file = bench.file("cluster.toml");
-    let mut dir = bench.open().expect("it opens").with_settings_file("web");
+    let mut dir = bench.open().expect("it opens").with_settings_file("web", Path::new("/nowhere"));
     dir.write_settings();
     assert!(!file.exists(), "the cluster has not agreed on anything yet");
     let mut state = bench.unborn.clone();

@@ -16,7 +16,7 @@ use harness::{BROKEN, Bed, bossctl, until};
 use nix::sys::signal::{Signal, kill};
 use serde_json::Value;
 
-use crate::steps::{all_say, patient};
+use crate::steps::{all_say, drain, patient};
 use crate::{three, with_script};
 
 fn explanation(bed: &Bed, asked: usize, node: Option<&str>) -> Explanation {
@@ -234,4 +234,42 @@ fn no_two_files_say_master_at_once_while_the_boss_resigns_again_and_again() {
     }
     assert!(masters.len() > 1, "{masters:?}");
     bed.judge(Some(&boss));
+}
+
+#[test]
+fn a_configuration_in_the_state_directory_is_not_overwritten() {
+    let mut bed = Bed::prepare(&three());
+    let dir = bed.node(0).dir.clone();
+    let (file, node_file) = (bed.node(0).config(), dir.join("node.toml"));
+    let text = fs::read_to_string(&node_file).expect("ours");
+    fs::write(&node_file, text.replace(&format!("{}/state", dir.display()), ".")).expect("ours");
+    let before = [&file, &node_file].map(|file| fs::read_to_string(file).expect("ours"));
+    bed.start_all().expect("started");
+    let boss = bed.boss();
+    bed.agree_on(&boss);
+    // The file is written before the state of the next version is.
+    until("the drain", || drain(&bed, boss.index, &boss.name).ok());
+    let next = bed.boss_after(&boss);
+    bed.agree_on(&next);
+    assert!(dir.join("lock").exists(), "it is the state directory");
+    assert_eq!([&file, &node_file].map(|file| fs::read_to_string(file).expect("ours")), before);
+}
+
+#[test]
+fn a_node_file_that_is_a_link_without_a_target_is_named_by_the_check_and_in_the_log() {
+    let mut bed = Bed::prepare(&three());
+    let (file, link) = (bed.node(0).config(), bed.node(0).dir.join("node.toml"));
+    let both = [&file, &link].map(|file| fs::read_to_string(file).expect("ours")).join("\n");
+    fs::write(&file, both).expect("ours");
+    fs::remove_file(&link).expect("ours");
+    std::os::unix::fs::symlink("unmounted/node.toml", &link).expect("ours");
+    let warning = "is a link to unmounted/node.toml, which does not exist";
+    let check =
+        bed.node(0).command(&harness::bossd()).arg("--check").arg(&file).output().expect("it runs");
+    assert!(
+        check.status.success() && String::from_utf8_lossy(&check.stdout).contains(warning),
+        "{check:?}"
+    );
+    bed.start_node(0).expect("started");
+    bed.logged(0, warning);
 }
