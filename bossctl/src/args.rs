@@ -9,6 +9,7 @@ mod member;
 mod store;
 mod target;
 mod task;
+mod texts;
 mod units;
 
 use std::ffi::OsString;
@@ -153,6 +154,7 @@ pub struct Status {
 #[derive(Debug, clap::Args)]
 pub struct Explain {
     /// Name of the node [default: the node that bossctl connects to]
+    #[arg(value_parser = texts::node)]
     pub node: Option<String>,
     /// Print the whole document as JSON
     #[arg(long)]
@@ -225,8 +227,6 @@ pub enum Config {
 
 #[derive(Debug, clap::Args)]
 pub struct ConfigCheck {
-    #[arg(from_global)]
-    pub instance: Option<String>,
     /// Configuration file [default: /etc/boss/cluster.toml]
     pub file: Option<PathBuf>,
     /// Read the server's own sections from FILE, and check cluster.toml as if it were in the same

@@ -18,6 +18,7 @@ pub mod join;
 pub mod playground;
 pub mod render;
 mod screen;
+mod shell_word;
 pub mod verbs;
 pub mod watch;
 
@@ -48,7 +49,7 @@ fn dispatch(args: &Args) -> Result<Exit, Failure> {
         Verb::History(history) => verbs::tell::history(&args.daemon()?, history),
         Verb::Watch => watch::watch(&args.daemon()?),
         Verb::Wait(wait) => verbs::condition::wait(&args.daemon()?, wait),
-        Verb::Assert(assert) => verbs::condition::assert(&args.daemon()?, assert),
+        Verb::Assert(assert) => verbs::condition::assert(&args.daemon_of_caller()?, assert),
         Verb::Drain(drain) => verbs::change::drain(&args.daemon()?, drain),
         Verb::Undrain(undrain) => verbs::change::undrain(&args.daemon()?, undrain),
         Verb::Pause(pause) => verbs::change::pause(&args.daemon()?, pause),
@@ -65,8 +66,8 @@ fn dispatch(args: &Args) -> Result<Exit, Failure> {
         Verb::Hooks(args::Hooks::List(list)) => verbs::tell::hooks(&args.daemon()?, list),
         Verb::Hooks(args::Hooks::Run(run)) => verbs::tell::plan(&args.daemon()?, run),
         Verb::Task(task) => verbs::task::task(&args.daemon()?, task),
-        Verb::Config(args::Config::Check(check)) => verbs::config::check(check),
-        Verb::Store(args::Store::Check(check)) => verbs::store::check(check),
+        Verb::Config(args::Config::Check(check)) => verbs::config::check(args.named(), check),
+        Verb::Store(args::Store::Check(check)) => verbs::store::check(args.named(), check),
         Verb::Reload(reload) => verbs::request_reload::reload(&args.daemon()?, reload),
         Verb::Ca(ca) => verbs::ca::ca(args, ca),
         Verb::Token(token) => verbs::token::token(&args.daemon()?, token),

@@ -24,7 +24,7 @@ use control::model::{
     Boss, Drained, HeldOff, Kind, Member, Paused, Phase, Presence, Standing, Status,
 };
 
-pub use commands::{about, named, named_here, subject};
+pub use commands::{about, for_same_daemon, named, named_here, subject};
 pub use details::member;
 pub use explain::explanation;
 pub use history::history;

@@ -155,12 +155,15 @@ fn alpha_acts(lease_left_ms: u64) -> Reply {
 
 #[test]
 fn assert_is_0_only_for_the_epoch_of_a_lease_that_still_runs() {
+    let mut promoting = alpha_acts(600_000);
+    promoting.parameters["status"]["this"]["phase"] = "promoting".into();
     let cases = [
         // Longer than any run of this test.
         (alpha_acts(600_000), "1790000007", 0, ""),
         (alpha_acts(600_000), "1790000006", 1, "acts under epoch 1790000007, not 1790000006"),
         (alpha_acts(0), "1790000007", 1, "alpha is not boss"),
         (status_with(|_| {}), "1790000007", 1, "beta is not boss: alpha is"),
+        (promoting, "1790000007", 1, "a promote hook needs no assert"),
     ];
     for (reply, epoch, code, text) in cases {
         let daemon = Daemon::new(vec![vec![reply]]);
@@ -170,6 +173,24 @@ fn assert_is_0_only_for_the_epoch_of_a_lease_that_still_runs() {
     }
     let nowhere = Path::new("/nonexistent/sock");
     expect(&bossctl(nowhere, &["assert", "--epoch", "7"]), 69, "systemctl start bossd");
+}
+
+#[test]
+fn assert_asks_the_daemon_whose_hook_or_task_calls_it() {
+    let daemon = Daemon::new(vec![vec![alpha_acts(600_000)]]);
+    let run = tempfile::tempdir().expect("a directory");
+    std::os::unix::fs::symlink(daemon.socket(), run.path().join("control.sock")).expect("ours");
+    let mut command = Command::new(env!("CARGO_BIN_EXE_bossctl"));
+    command.args(["assert", "--epoch", "1790000007"]).env_clear();
+    expect(&command.env("BOSS_RUN_DIRECTORY", run.path()).output().expect("it runs"), 0, "");
+}
+
+#[test]
+fn the_undo_line_has_the_socket_that_was_given_as_an_option() {
+    let daemon = Daemon::new(vec![vec![done("it is done")]]);
+    let socket = daemon.socket().display().to_string();
+    let output = bossctl(Path::new("/nowhere/sock"), &["--socket", &socket, "resume"]);
+    expect(&output, 0, &format!("undo: bossctl --socket {socket} undrain beta\n"));
 }
 
 #[test]
@@ -225,7 +246,12 @@ fn a_wait_waits_for_the_daemon_too_and_without_one_is_69() {
     let listener = UnixListener::bind(&socket).expect("a socket");
     // A daemon that restarts closes its first connection without a reply.
     drop(listener.accept().expect("a client"));
-    serve(&listener, &[Reply { continues: true, ..status_with(|_| {}) }]);
+    let early = Refusal::new(RefusalKind::TryAgain, "too many control connections are open");
+    serve(&listener, &[Reply::from(control::varlink::Fault::from(early))]);
+    // A command that has ended would leave the test waiting for its connection.
+    std::thread::spawn(move || {
+        serve(&listener, &[Reply { continues: true, ..status_with(|_| {}) }])
+    });
     assert!(waits.wait().expect("ours").success());
 }
 

@@ -102,12 +102,63 @@ fn a_drained_boss_is_waited_for_until_a_successor_acts_if_there_can_be_one() {
     let output = bossctl(&daemon.socket(), &["drain", "alpha", "--wait"]);
     expect(&output, 0, "alpha is out of service; the boss is beta");
 
+    // The command is repeated while alpha demotes, so the answer has no epoch.
+    let again = [foreseen(|_| {}), Reply::last(json!({ "text": "alpha is drained" }))];
+    let again = again.map(|reply| vec![reply]);
+    let daemon = Daemon::new([&again[..], &[vec![drained(None), drained(Some("beta"))]]].concat());
+    let output = bossctl(&daemon.socket(), &["drain", "alpha", "--wait"]);
+    expect(&output, 0, "alpha is out of service; the boss is beta");
+
     // With `--force` and without a possible successor, the command does not wait for one.
     let alone = foreseen(|preview| preview["successor"] = Value::Null);
     let order = [alone, done("alpha is drained")].map(|reply| vec![reply]);
     let daemon = Daemon::new([&order[..], &[vec![drained(None)]]].concat());
     let output = bossctl(&daemon.socket(), &["drain", "alpha", "--force", "--wait"]);
     expect(&output, 0, "alpha is out of service; there is no boss");
+}
+
+#[test]
+fn a_wait_goes_on_after_a_restart_of_the_daemon() {
+    let order = [foreseen(|_| {}), done("the boss resigns")].map(|reply| vec![reply]);
+    let streams = [vec![seen("alpha", NOW)], Vec::new(), vec![seen("beta", NOW + 1)]];
+    let daemon = Daemon::new([&order[..], &streams].concat());
+    expect(&bossctl(&daemon.socket(), &["resign", "--wait"]), 0, "beta became boss");
+
+    // If the daemon stays away, the command must not be repeated: the next boss would resign too.
+    let daemon = Daemon::new(order.to_vec());
+    let output = bossctl(&daemon.socket(), &["resign", "--wait", "--timeout", "200ms"]);
+    expect(&output, 75, "the change was accepted");
+    assert!(!stderr(&output).contains("try again"), "{}", stderr(&output));
+}
+
+#[test]
+fn a_daemon_that_has_just_started_does_not_show_that_there_is_no_boss() {
+    let drained = |has_leader: bool| {
+        let status = status_with(|status| {
+            status["members"][0]["drained"] = json!({ "reason": null, "until_s": null });
+            status["members"][0]["role"] = json!(null);
+            status["members"][0]["leader"] = has_leader.into();
+            status["boss"] = Value::Null;
+        });
+        Reply { continues: true, ..status }
+    };
+    let alone = foreseen(|preview| preview["successor"] = Value::Null);
+    let order = [alone, done("alpha is drained")].map(|reply| vec![reply]);
+    let streams = [Vec::new(), vec![drained(false), seen("alpha", NOW), drained(true)]];
+    let daemon = Daemon::new([&order[..], &streams].concat());
+    let output = bossctl(&daemon.socket(), &["drain", "alpha", "--force", "--wait"]);
+    expect(&output, 0, "alpha is leader, and there is no boss");
+}
+
+#[test]
+fn a_reason_or_a_name_that_the_daemon_would_refuse_is_wrong_usage() {
+    let (nowhere, long) = (Path::new("/nowhere/sock"), "a".repeat(201));
+    expect(&bossctl(nowhere, &["drain", "--reason", &long]), 64, "at most 200 bytes");
+    expect(&bossctl(nowhere, &["pause", "--reason", "a\tb"]), 64, "control character");
+    // As from a file with the line ends of Windows.
+    for verb in [&["drain"][..], &["switchover", "--to"], &["member", "remove"], &["explain"]] {
+        expect(&bossctl(nowhere, &[verb, &["beta\r"]].concat()), 64, "control character");
+    }
 }
 
 #[test]

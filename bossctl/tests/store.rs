@@ -11,6 +11,7 @@ case "$*" in
 "--check-store good") echo 'can be a witness' ;;
 "--check-store --address s3:x --credentials key --ca c") echo 'two winners' >&2; exit 1 ;;
 "--check-store bad --address s3:x") echo 'line 1: wrong' >&2; exit 78 ;;
+"--check-store /etc/boss@a-test/cluster.toml") echo 'that of the instance' ;;
 *) exit 64 ;;
 esac
 "#;
@@ -42,6 +43,9 @@ fn a_store_check_prints_what_bossd_says_and_its_exit_status() {
     let printed: Value = serde_json::from_str(&printed).expect("JSON");
     let wanted = json!({ "valid": false, "text": "two winners\n" });
     assert_eq!((status, printed), (Some(1), wanted));
+    for instance in [["-i", "a-test"], ["--socket", "/run/boss@a-test/control.sock"]] {
+        assert_eq!(told(check(&instance)).1, "that of the instance\n");
+    }
     let (status, _, said) = told(check(&["strange"]));
     assert!(status == Some(1) && said.contains("ended with"), "{status:?} {said}");
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use control::message::{TextError, check_text};
 
+use super::texts;
 use super::units::{duration, seconds};
 
 /// The options of the subcommands that can take the role of boss away from a node.
@@ -27,12 +28,13 @@ pub struct How {
 #[derive(Debug, clap::Args)]
 pub struct Drain {
     /// Name of the node [default: the node that bossctl connects to]
+    #[arg(value_parser = texts::node)]
     pub node: Option<String>,
     /// End the drain after this time, for example 90s, 30min, 2h or 1d12h [default: never]
     #[arg(long = "for", value_name = "DURATION", value_parser = seconds)]
     pub for_s: Option<u64>,
     /// Reason to show in the status
-    #[arg(long, value_name = "TEXT")]
+    #[arg(long, value_name = "TEXT", value_parser = texts::reason)]
     pub reason: Option<String>,
     /// Drain even if no other node could become boss
     #[arg(long)]
@@ -44,6 +46,7 @@ pub struct Drain {
 #[derive(Debug, clap::Args)]
 pub struct Undrain {
     /// Name of the node [default: the node that bossctl connects to]
+    #[arg(value_parser = texts::node)]
     pub node: Option<String>,
 }
 
@@ -53,13 +56,14 @@ pub struct Pause {
     #[arg(long = "for", value_name = "DURATION", value_parser = seconds)]
     pub for_s: Option<u64>,
     /// Reason to show in the status
-    #[arg(long, value_name = "TEXT")]
+    #[arg(long, value_name = "TEXT", value_parser = texts::reason)]
     pub reason: Option<String>,
 }
 
 #[derive(Debug, clap::Args)]
 pub struct Clear {
     /// Name of the node [default: the node that bossctl connects to]
+    #[arg(value_parser = texts::node)]
     pub node: Option<String>,
 }
 
@@ -81,7 +85,7 @@ pub struct ForceResign {
 #[derive(Debug, clap::Args)]
 pub struct Switchover {
     /// Node that is to become boss
-    #[arg(long, value_name = "NODE")]
+    #[arg(long, value_name = "NODE", value_parser = texts::node)]
     pub to: String,
     #[command(flatten)]
     pub how: How,
@@ -109,6 +113,7 @@ pub struct Apply {
 #[derive(Debug, clap::Args)]
 pub struct ConfirmDead {
     /// Lost node whose host is off
+    #[arg(value_parser = texts::node)]
     pub node: String,
     /// Repeat the name of the node instead of typing it at the prompt, for scripts
     #[arg(long, value_name = "NODE")]

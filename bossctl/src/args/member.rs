@@ -4,6 +4,8 @@ use clap::Subcommand;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use control::model::Kind;
 
+use super::texts;
+
 #[derive(Debug, Subcommand)]
 pub enum Member {
     /// List the members with their addresses, versions and certificates
@@ -37,6 +39,7 @@ pub struct MemberList {
 #[derive(Debug, clap::Args)]
 pub struct MemberAdd {
     /// Name of the new member, as in its certificate
+    #[arg(value_parser = texts::node)]
     pub name: String,
     /// Where the others reach it: an address or a host name, and a port
     pub address: String,
@@ -51,12 +54,14 @@ pub struct MemberAdd {
 #[derive(Debug, clap::Args)]
 pub struct MemberRemove {
     /// Name of the member
+    #[arg(value_parser = texts::node)]
     pub node: String,
 }
 
 #[derive(Debug, clap::Args)]
 pub struct MemberSetKind {
     /// Name of the member
+    #[arg(value_parser = texts::node)]
     pub node: String,
     /// What it becomes
     #[arg(value_parser = kinds())]
@@ -66,6 +71,7 @@ pub struct MemberSetKind {
 #[derive(Debug, clap::Args)]
 pub struct MemberSetAddress {
     /// Name of the member
+    #[arg(value_parser = texts::node)]
     pub node: String,
     /// An address or a host name, and a port
     pub address: String,

@@ -12,8 +12,6 @@ pub enum Store {
 
 #[derive(Debug, clap::Args)]
 pub struct StoreCheck {
-    #[arg(from_global)]
-    pub instance: Option<String>,
     /// Configuration with the store [default: /etc/boss/cluster.toml]
     pub file: Option<PathBuf>,
     /// Try out the store with this address instead, such as s3:https://HOST/BUCKET/KEY

@@ -18,6 +18,17 @@ impl Args {
         Ok(server.socket(&daemon))
     }
 
+    /// The same for a question about the epoch of a hook or task. Only its own daemon has that epoch.
+    pub fn daemon_of_caller(&self) -> Result<PathBuf, Failure> {
+        let run = std::env::var_os("BOSS_RUN_DIRECTORY").filter(|_| self.named().is_none());
+        let own = run.map(|run| PathBuf::from(run).join("control.sock"));
+        let Some(socket) = own.filter(|socket| socket.is_absolute() && socket.exists()) else {
+            return self.daemon();
+        };
+        render::about(&Server::this().with_socket(&socket));
+        Ok(socket)
+    }
+
     /// Returns the daemon that the options or the environment name.
     pub fn named(&self) -> Option<Daemon> {
         named_daemon(self.socket.clone(), self.instance.as_deref())
@@ -47,7 +58,7 @@ pub(super) fn instance(name: &str) -> Result<String, &'static str> {
 mod tests {
     use std::ffi::OsString;
 
-    use super::super::{Config, Verb, read};
+    use super::super::read;
     use super::*;
     use crate::exit::Exit;
 
@@ -56,12 +67,10 @@ mod tests {
     }
 
     #[test]
-    fn an_instance_may_be_named_before_or_after_the_verb_and_has_its_own_files() {
+    fn an_instance_may_be_named_before_or_after_the_verb() {
         for given in ["bossctl -i a-test config check", "bossctl config check --instance a-test"] {
             let args = read(line(given)).expect("fine");
             assert_eq!(args.named(), Some(Daemon::Instance("a-test".to_owned())));
-            let Verb::Config(Config::Check(check)) = &args.verb else { panic!("{args:?}") };
-            assert_eq!(check.instance.as_deref(), Some("a-test"));
         }
         for wrong in [
             "bossctl -i a/b status",

@@ -234,7 +234,9 @@ impl Cluster {
 /// it is usually installed.
 pub fn find_bossd() -> Result<PathBuf, PlaygroundError> {
     if let Some(given) = std::env::var_os("BOSSD").filter(|given| !given.is_empty()) {
-        return Ok(PathBuf::from(given));
+        // The system looks for a bare name on the PATH.
+        let is_path = given.as_encoded_bytes().contains(&b'/');
+        return Ok(if is_path { full_path(given.into()) } else { given.into() });
     }
     let beside = std::env::current_exe().ok().and_then(|exe| Some(exe.parent()?.to_owned()));
     let path = std::env::var_os("PATH").unwrap_or_default();
@@ -247,7 +249,12 @@ pub fn find_bossd_in(
     directories: impl IntoIterator<Item = PathBuf>,
 ) -> Result<PathBuf, PlaygroundError> {
     let mut candidates = directories.into_iter().map(|directory| directory.join("bossd"));
-    candidates.find(|bossd| bossd.is_file()).ok_or(PlaygroundError::NoBossd)
+    candidates.find(|bossd| bossd.is_file()).map(full_path).ok_or(PlaygroundError::NoBossd)
+}
+
+/// Each node starts in its own directory.
+fn full_path(path: PathBuf) -> PathBuf {
+    std::path::absolute(&path).unwrap_or(path)
 }
 
 /// The PATH of an ordinary user may lack these directories.

@@ -24,7 +24,7 @@ pub struct Directory {
 impl Directory {
     /// Creates a directory in the default location for temporary files.
     pub fn create() -> Result<Self, PlaygroundError> {
-        Self::create_in(&std::env::temp_dir())
+        Self::create_in(&temporary_files())
     }
 
     fn create_in(parent: &Path) -> Result<Self, PlaygroundError> {
@@ -58,6 +58,26 @@ impl Drop for Directory {
     }
 }
 
+/// Returns the full path of the place for temporary files, because each node has another working directory.
+fn temporary_files() -> PathBuf {
+    // An empty `TMPDIR` has no full path.
+    std::path::absolute(std::env::temp_dir()).unwrap_or_else(|_| "/tmp".into())
+}
+
+/// Returns an error if bossd would not trust hooks in a new directory.
+pub(super) fn check_trust() -> Result<(), PlaygroundError> {
+    let Ok(place) = temporary_files().canonicalize() else { return Ok(()) };
+    let is_open = |path: &&Path| {
+        path.metadata().is_ok_and(|meta| {
+            let is_foreign = meta.uid() != 0 && meta.uid() != geteuid().as_raw();
+            let is_sticky = meta.mode() & 0o1000 != 0;
+            is_foreign || (meta.mode() & 0o022 != 0 && !is_sticky)
+        })
+    };
+    let open = place.ancestors().find(is_open);
+    open.map_or(Ok(()), |path| Err(PlaygroundError::Untrusted { path: path.to_owned() }))
+}
+
 /// Kills all processes of a playground's directory, and removes the directory.
 pub(super) fn remove(path: &Path) {
     processes::kill(path);
@@ -68,7 +88,7 @@ pub(super) fn remove(path: &Path) {
 /// Removes the directories that crashed playgrounds of this user have left, with their processes.
 /// Returns the removed directories.
 pub fn remove_leftovers() -> Vec<PathBuf> {
-    remove_leftovers_in(&std::env::temp_dir())
+    remove_leftovers_in(&temporary_files())
 }
 
 fn remove_leftovers_in(parent: &Path) -> Vec<PathBuf> {

@@ -36,7 +36,10 @@ pub(super) fn run(
         canvas.draw(|buffer| panels::draw(&picture, paint, buffer))?;
         match keyboard.wait(DRAW_EVERY_MS)?.and_then(keys::read) {
             Some(PlaygroundKey::Quit) => break,
-            Some(PlaygroundKey::Help) => live.help = !live.help,
+            Some(PlaygroundKey::Help) => {
+                live.help = !live.help;
+                live.said.extend(super::text::other_terminal(live.desk.cluster));
+            }
             Some(PlaygroundKey::Choose(index)) => live.desk.choose(index),
             Some(PlaygroundKey::Next) => live.desk.choose_next(),
             Some(PlaygroundKey::Previous) => live.desk.choose_previous(),
@@ -65,7 +68,8 @@ impl<'a> PlaygroundScreen<'a> {
     fn new(cluster: &'a mut Cluster) -> Self {
         let (watch, feeds) = (Watch::start(cluster), LogFeeds::of(cluster));
         let zero = jiff::Timestamp::now() - jiff::SignedDuration::from_millis(signed(boot_ms()));
-        Self { watch, feeds, desk: NodeControls::new(cluster), said: Vec::new(), help: false, zero }
+        let said = super::text::other_terminal(cluster).into();
+        Self { watch, feeds, desk: NodeControls::new(cluster), said, help: false, zero }
     }
 
     fn look(&mut self) -> PlaygroundPicture {

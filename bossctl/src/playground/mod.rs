@@ -57,6 +57,7 @@ pub fn playground(args: &args::Playground) -> Result<Exit, Failure> {
             &format!("Removed the directory that a crashed playground left: {}\n", left.display()),
         )?;
     }
+    directory::check_trust()?;
     let mut cluster = Cluster::prepare(&plan)?;
     crash::tidy_up_on_panic(cluster.dir().to_owned());
     if !args.script && !on_terminal {
@@ -149,6 +150,12 @@ pub enum PlaygroundError {
         path.display()
     )]
     LongPath { path: PathBuf },
+    #[error(
+        "others may write to {}, so bossd would refuse the hooks below it; set TMPDIR to another \
+         directory, such as /tmp",
+        path.display()
+    )]
+    Untrusted { path: PathBuf },
     #[error(transparent)]
     Ca(#[from] CaError),
     #[error("cannot open the sockets of the loopback network: {source}; is the interface lo up?")]

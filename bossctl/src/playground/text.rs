@@ -2,11 +2,12 @@
 //! three real servers.
 
 use super::cluster::{Cluster, Plan};
+use crate::shell_word::quoted;
 
 /// Returns the introduction, which is printed before any node starts.
 pub(super) fn opening(plan: &Plan, cluster: &Cluster, script: bool) -> String {
     let dir = cluster.dir().display();
-    let first = &plan.members[0].name;
+    let socket = first_socket(cluster);
     let nodes = match plan.members.len() {
         1 => "one node".to_owned(),
         count => format!("{count} nodes"),
@@ -24,10 +25,20 @@ pub(super) fn opening(plan: &Plan, cluster: &Cluster, script: bool) -> String {
            hooks      {dir}/hooks.log lists their calls\n  \
            configs    {dir}/NODE/cluster.toml and node.toml\n  \
            sockets    {dir}/NODE/run/control.sock; from another terminal:\n             \
-           bossctl --socket {dir}/{first}/run/control.sock status\n\n\
+           bossctl --socket {socket} status\n\n\
          Times are UTC, as in the logs.\n\n",
         bossd = plan.bossd.display(),
     )
+}
+
+/// Returns the lines that tell how to use bossctl beside the full screen, which covers the introduction.
+pub(super) fn other_terminal(cluster: &Cluster) -> [String; 2] {
+    let export = format!("export BOSS_SOCKET={}", first_socket(cluster));
+    ["For bossctl in another terminal (h shows this again):".to_owned(), export]
+}
+
+fn first_socket(cluster: &Cluster) -> String {
+    quoted(&cluster.node(0).socket().to_string_lossy())
 }
 
 /// The hook of every node. It adds one line per event to the playground's hooks.log, two

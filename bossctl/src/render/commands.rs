@@ -8,8 +8,9 @@ use std::sync::LazyLock;
 
 use clap::CommandFactory;
 
-use crate::args::Args;
-use crate::instances::Daemon;
+use crate::args::{Args, named_daemon};
+use crate::instances::{Daemon, Server};
+use crate::shell_word::quoted;
 
 thread_local! {
     /// The daemon that the output of this thread is about.
@@ -49,6 +50,20 @@ pub fn named(text: &str) -> Cow<'_, str> {
 /// Like [`named`], for a text about the daemon on this server.
 pub fn named_here(text: &str) -> String {
     with_unit(&named(text), &subject())
+}
+
+/// Adds `--socket` to a command if the same shell would send it to another daemon without it.
+pub fn for_same_daemon(command: &str) -> String {
+    let (daemon, server) = (subject(), Server::this());
+    let without = named_daemon(None, None).unwrap_or(Daemon::First);
+    match command.strip_prefix(PROGRAM) {
+        // One with a name gets `-i`.
+        Some(rest) if daemon.name().is_none() && daemon != without => {
+            let socket = server.socket(&daemon);
+            format!("{PROGRAM}--socket {} {rest}", quoted(&socket.to_string_lossy()))
+        }
+        _ => command.to_owned(),
+    }
 }
 
 fn with_unit(text: &str, daemon: &Daemon) -> String {

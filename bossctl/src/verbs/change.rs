@@ -14,7 +14,7 @@ use super::goal::Goal;
 use super::wait::{PATIENCE, wait_for};
 use crate::args::{self, How};
 use crate::exit::{Exit, Failure, answer};
-use crate::render::plain;
+use crate::render::{for_same_daemon, plain};
 
 pub fn drain(socket: &Path, args: &args::Drain) -> Result<Exit, Failure> {
     let (node, force) = (args.node.clone(), Some(args.force));
@@ -28,7 +28,8 @@ pub fn drain(socket: &Path, args: &args::Drain) -> Result<Exit, Failure> {
     let done = connect(socket)?.drain(&parameters)?;
     // If no node can take over, do not wait for a successor.
     let follows = ahead.lets_go && ahead.successor.is_some();
-    let after = done.epoch.filter(|_| follows);
+    // The answer has no epoch while the node is being promoted or demoted.
+    let after = follows.then(|| done.epoch.unwrap_or_default());
     finish(socket, &done, Some((Goal::OutOfService { node, after }, &args.how)))
 }
 
@@ -94,7 +95,7 @@ pub(super) fn finish(
 ) -> Result<Exit, Failure> {
     answer(&format!("{}\n", plain(&done.text)))?;
     if let Some(undo) = &done.undo {
-        answer(&format!("undo: {}\n", plain(undo)))?;
+        answer(&format!("undo: {}\n", plain(&for_same_daemon(undo))))?;
     }
     if let Some((goal, how)) = goal.filter(|(_, how)| how.wait) {
         let reached = wait_for(socket, &goal, how.timeout.unwrap_or(PATIENCE))?;

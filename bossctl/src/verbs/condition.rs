@@ -6,18 +6,17 @@ use std::path::Path;
 use std::thread;
 use std::time::Duration;
 
-use control::client::{Client, ClientError, PATIENCE};
+use control::client::{Client, PATIENCE};
 use control::model::{Level, Phase, Status};
 use nix::time::{ClockId, clock_gettime};
 
 use super::connect;
 use super::status::understood;
+use super::wait::{AGAIN, may_pass};
 use crate::args;
 use crate::exit::{Exit, Failure, answer};
 use crate::render::plain;
 
-/// The delay before the next attempt to connect to the daemon.
-const AGAIN: Duration = Duration::from_millis(100);
 /// The maximum age of a status. The daemon renews its status several times a second.
 const FRESH_MS: u64 = 2_000;
 
@@ -123,17 +122,7 @@ pub fn wait(socket: &Path, args: &args::Wait) -> Result<Exit, Failure> {
                 return Ok(Exit::Done);
             }
             Ok(Err(what)) => Failure::WaitedInVain { waited: args.timeout, what },
-            // Waiting does not resolve these errors.
-            Err(
-                error @ (ClientError::Denied { .. }
-                | ClientError::TooOld
-                | ClientError::NotUnderstood { .. }),
-            ) => {
-                return Err(error.into());
-            }
-            Err(ClientError::Refused(refusal)) => {
-                return Err(ClientError::Refused(refusal).into());
-            }
+            Err(error) if !may_pass(&error) => return Err(error.into()),
             Err(error) => error.into(),
         };
         let left = deadline.saturating_sub(boot_time());
@@ -169,6 +158,10 @@ fn acting_under(status: &Status, epoch: u64) -> Result<u64, String> {
     let node = &status.node;
     let own = status.boss.as_ref().filter(|boss| boss.node == *node && acts(status));
     match (own, &status.boss) {
+        (None, _) if status.this.phase == Phase::Promoting => Err(format!(
+            "{node} is still being promoted; a promote hook needs no assert, because bossd ends it \
+             with the lease"
+        )),
         (Some(own), _) if own.epoch == epoch => Ok(status.this.lease_left_ms.unwrap_or_default()),
         (Some(own), _) => Err(format!("{node} acts under epoch {}, not {epoch}", own.epoch)),
         (None, Some(boss)) if boss.node != *node => {

@@ -8,18 +8,18 @@ use control::report::Report;
 
 use crate::args;
 use crate::exit::{Exit, Failure, answer};
-use crate::instances::Server;
+use crate::instances::{Daemon, Server};
 use crate::playground::cluster::find_bossd;
 
 /// The exit status of bossd for an invalid configuration (EX_CONFIG).
 pub(super) const WRONG: i32 = 78;
 
 /// Checks the given file, or that of the cluster on this server.
-pub fn check(args: &args::ConfigCheck) -> Result<Exit, Failure> {
+pub fn check(named: Option<Daemon>, args: &args::ConfigCheck) -> Result<Exit, Failure> {
     let mut command = Command::new(find_bossd()?);
     let file = match &args.file {
         Some(file) => Some(file.clone()),
-        None => file_of(args.instance.as_deref())?,
+        None => file_of(named)?,
     };
     command.arg("--check").args(file);
     if let Some(file) = &args.node_file {
@@ -61,8 +61,10 @@ pub(super) fn run(mut command: Command, negative: &[i32], json: bool) -> Result<
 }
 
 /// Returns the file of an instance, or `None` for the default file of bossd.
-pub(super) fn file_of(instance: Option<&str>) -> Result<Option<PathBuf>, Failure> {
+pub(super) fn file_of(named: Option<Daemon>) -> Result<Option<PathBuf>, Failure> {
     let server = Server::this();
-    let daemon = server.named_or_usual(instance)?;
+    // A socket in another place tells nothing about the files.
+    let named = named.filter(|daemon| !matches!(daemon, Daemon::At(_)));
+    let daemon = named.map_or_else(|| server.usual(), Ok)?;
     Ok(daemon.name().map(|_| server.config(&daemon)))
 }

@@ -23,8 +23,8 @@ use crate::instances::{Daemon, Server};
 pub const VERB: &str = "__nodes";
 /// The placeholders of the arguments that take a name.
 const NAMES: [(&str, Names); 2] = [("NODE", Names::Nodes), ("TASK", Names::Tasks)];
-/// Marks the end of the line. It occurs in no argument.
-const CURSOR: char = '\u{1}';
+/// Marks the end of the line. It occurs in no argument. A control character would not be accepted in a name.
+const CURSOR: char = '\u{fdd0}';
 /// The maximum time for the whole answer, because the user waits for it.
 const PATIENCE: Duration = Duration::from_millis(300);
 

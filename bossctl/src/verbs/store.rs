@@ -5,12 +5,13 @@ use std::process::Command;
 use super::config::{WRONG, file_of, run};
 use crate::args;
 use crate::exit::{Exit, Failure};
+use crate::instances::Daemon;
 use crate::playground::cluster::find_bossd;
 
 /// The exit status of bossd for a store that cannot have a vote.
 const UNFIT: i32 = 1;
 
-pub fn check(args: &args::StoreCheck) -> Result<Exit, Failure> {
+pub fn check(named: Option<Daemon>, args: &args::StoreCheck) -> Result<Exit, Failure> {
     let needs_no_file = args.address.is_some() && (args.credentials.is_some() || args.ca.is_some());
     let file = match (&args.file, needs_no_file) {
         (Some(file), true) => {
@@ -21,7 +22,7 @@ pub fn check(args: &args::StoreCheck) -> Result<Exit, Failure> {
         }
         (Some(file), false) => Some(file.clone()),
         (None, true) => None,
-        (None, false) => file_of(args.instance.as_deref())?,
+        (None, false) => file_of(named)?,
     };
     let mut command = Command::new(find_bossd()?);
     command.arg("--check-store").args(file);

@@ -4,13 +4,15 @@
 use std::io::{self, Write};
 use std::ops::ControlFlow;
 use std::path::Path;
+use std::thread;
 use std::time::Duration;
 
+use control::client::{self, Client, ClientError};
+use control::interface::RefusalKind;
 use control::model::{Level, Status};
 use nix::time::{ClockId, clock_gettime};
 
 use super::causes::Causes;
-use super::connect;
 use super::goal::{Goal, Missing, step};
 use crate::exit::Failure;
 use crate::render::{plain, span};
@@ -22,39 +24,103 @@ pub(super) const PATIENCE: Duration = Duration::from_secs(120);
 /// How long to wait for the reason of a failure. A node reports it at most every half second.
 const REASON: Duration = Duration::from_secs(1);
 
-/// Watches the status until the goal is reached, and returns a description of the reached state.
+/// The delay before the next attempt to connect to the daemon.
+pub(super) const AGAIN: Duration = Duration::from_millis(100);
+
+/// Watches the status until the goal is reached, and returns a description of the reached state. It outlasts
+/// a restart of the daemon, because a command that is repeated could move the next boss too.
 pub(super) fn wait_for(socket: &Path, goal: &Goal, timeout: Duration) -> Result<String, Failure> {
-    let begin = boot_time();
-    let mut last_step = String::new();
-    let mut causes = Causes::new(socket);
-    let mut lost = None;
-    // The daemon sends at least one status per second, so the deadline is checked in time.
-    connect(socket)?.watch(|status| {
+    let mut watcher = Watcher {
+        goal,
+        begin: boot_time(),
+        timeout,
+        last_step: String::new(),
+        causes: Causes::new(socket),
+        lost: None,
+        may_be_new: false,
+    };
+    loop {
+        // The daemon sends at least one status per second, so the deadline is checked in time.
+        let client = Client::connect(socket, client::PATIENCE);
+        match client.and_then(|client| client.watch(|status| watcher.look(status))) {
+            Ok(end) => return end,
+            // A daemon that starts gives its socket to the group a moment after it has created it.
+            Err(error) if !may_pass(&error) && !matches!(error, ClientError::Denied { .. }) => {
+                return Err(error.into());
+            }
+            Err(_) if watcher.is_late() => {
+                let what = format!("bossd at {} does not answer", socket.display());
+                return Err(Failure::StillWaiting { waited: timeout, what });
+            }
+            Err(_) => watcher.may_be_new = true,
+        }
+        thread::sleep(AGAIN);
+    }
+}
+
+/// Returns whether waiting can resolve an error.
+pub(super) fn may_pass(error: &ClientError) -> bool {
+    match error {
+        ClientError::NotThere { .. } | ClientError::Silent { .. } | ClientError::Closed { .. } => {
+            true
+        }
+        ClientError::Refused(refusal) => refusal.kind == RefusalKind::TryAgain,
+        ClientError::Denied { .. } | ClientError::TooOld | ClientError::NotUnderstood { .. } => {
+            false
+        }
+    }
+}
+
+/// A wait for a goal. Its times are those of the boot clock.
+struct Watcher<'w> {
+    goal: &'w Goal,
+    begin: Duration,
+    timeout: Duration,
+    last_step: String,
+    causes: Causes,
+    /// Since when the goal cannot be reached.
+    lost: Option<Duration>,
+    /// The daemon may have just started. Until it knows a leader, it cannot tell whether there is a boss.
+    may_be_new: bool,
+}
+
+impl Watcher<'_> {
+    fn look(&mut self, status: &Status) -> ControlFlow<Result<String, Failure>> {
         let step = step(status);
-        if step != last_step {
-            let since = span(boot_time().saturating_sub(begin));
+        if step != self.last_step {
+            let since = span(boot_time().saturating_sub(self.begin));
             // A closed stderr loses only the progress.
             drop(writeln!(io::stderr(), "{since:>7}  {}", plain(&step)));
-            last_step = step;
+            self.last_step = step;
         }
-        causes.learn(status);
-        match goal.look(status) {
+        self.causes.learn(status);
+        self.may_be_new &= !status.members.iter().any(|member| member.leader);
+        let found = if self.may_be_new {
+            Err(Missing::Yet("there is no leader".to_owned()))
+        } else {
+            self.goal.look(status)
+        };
+        match found {
             Ok(reached) => ControlFlow::Break(Ok(reached)),
             Err(Missing::Lost { what, failed }) => {
-                let waited = boot_time().saturating_sub(*lost.get_or_insert_with(boot_time));
-                if waited < REASON && !causes.are_complete(status, &failed) {
+                let waited = boot_time().saturating_sub(*self.lost.get_or_insert_with(boot_time));
+                if waited < REASON && !self.causes.are_complete(status, &failed) {
                     return ControlFlow::Continue(());
                 }
-                let why = causes.explain(status, &failed);
+                let why = self.causes.explain(status, &failed);
                 ControlFlow::Break(Err(Failure::No(format!("{what}. {why}"))))
             }
-            Err(Missing::Yet(what)) if boot_time().saturating_sub(begin) >= timeout => {
+            Err(Missing::Yet(what)) if self.is_late() => {
                 let what = format!("{what}{}", reason(status));
-                ControlFlow::Break(Err(Failure::StillWaiting { waited: timeout, what }))
+                ControlFlow::Break(Err(Failure::StillWaiting { waited: self.timeout, what }))
             }
             Err(Missing::Yet(_)) => ControlFlow::Continue(()),
         }
-    })?
+    }
+
+    fn is_late(&self) -> bool {
+        boot_time().saturating_sub(self.begin) >= self.timeout
+    }
 }
 
 /// Returns the first reason of an UNSAFE posture, in parentheses, to explain the delay.

@@ -291,6 +291,12 @@ fn playground(table: &mut Table) {
     let mut command = with_bossd(table, line);
     command.env("TMPDIR", format!("/tmp/{}", "long/".repeat(20)));
     table.case("PlaygroundError::LongPath", line, &mut command, 1);
+    let open = table.path("open");
+    fs::create_dir(&open).expect("ours");
+    fs::set_permissions(&open, fs::Permissions::from_mode(0o775)).expect("ours");
+    let mut command = with_bossd(table, line);
+    command.env("TMPDIR", open);
+    table.case("PlaygroundError::Untrusted", line, &mut command, 1);
     let mut command = with_bossd(table, line);
     command.env("TMPDIR", table.home.path()).stdout(full()).stderr(Stdio::piped());
     let output = command.spawn().expect("it runs").wait_with_output().expect("it ends");

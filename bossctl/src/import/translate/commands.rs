@@ -4,6 +4,8 @@
 use control::report::TO_FILL_IN;
 use keepalived_conf::words;
 
+pub(super) use crate::shell_word::quoted;
+
 use super::secrets::{self, HIDDEN};
 
 /// What a check looks at, as the keys of its section have it.
@@ -203,24 +205,6 @@ pub(super) fn without_secrets(argv: &[String]) -> Vec<String> {
 /// Joins words so that a shell and `words::split` both read them as they are.
 pub(super) fn joined(argv: &[String]) -> String {
     argv.iter().map(|word| quoted(word)).collect::<Vec<_>>().join(" ")
-}
-
-/// Quotes a word, unless it means itself anyway.
-pub(super) fn quoted(word: &str) -> String {
-    let is_plain = |char: char| char.is_ascii_alphanumeric() || "-_./:=,+@%".contains(char);
-    if !word.is_empty() && word.chars().all(is_plain) {
-        return word.to_owned();
-    }
-    let mut text = String::from('\'');
-    for char in word.chars() {
-        match char {
-            // Outside of the quotes, because only `words::split` has escapes inside of them.
-            '\'' => text.push_str(r"'\''"),
-            '\\' => text.push_str(r"'\\'"),
-            _ => text.push(char),
-        }
-    }
-    text + "'"
 }
 
 fn base(path: &str) -> &str {

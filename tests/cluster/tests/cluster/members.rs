@@ -67,7 +67,7 @@ fn a_server_is_added_by_one_command_and_becomes_boss_and_another_is_removed() {
     let first = bed.boss();
     let asked = (first.index + 1) % 3;
     let told = changed(&bed, asked, &["add", "delta", &address]);
-    assert!(told.contains("undo: bossctl member remove delta"), "{told}");
+    assert!(told.contains("control.sock member remove delta"), "{told}");
     bed.start_node(3).expect("started");
     all_say(&mut bed, "delta has a vote", |status| votes(status, "delta"));
     assert_eq!(bed.boss(), first, "no failover");
@@ -80,7 +80,7 @@ fn a_server_is_added_by_one_command_and_becomes_boss_and_another_is_removed() {
     assert_eq!(second.name, "delta");
 
     let told = changed(&bed, asked, &["remove", &first.name]);
-    let undo = format!("undo: bossctl member add --kind voter --priority 100 {} ", first.name);
+    let undo = format!("control.sock member add --kind voter --priority 100 {} ", first.name);
     assert!(told.contains(&undo), "{told}");
     bed.node(first.index).stop();
     assert!(bed.gone(first.index).expect("ended").success());
@@ -205,7 +205,7 @@ fn a_server_moves_after_one_command_and_without_a_failover() {
     let name = bed.node(moved).name.clone();
     let (old, new) = (places[moved].address.to_string(), free_address().to_string());
     let told = changed(&bed, asked, &["set-address", &name, &new]);
-    assert!(told.contains(&format!("undo: bossctl member set-address {name} {old}")), "{told}");
+    assert!(told.contains(&format!("control.sock member set-address {name} {old}")), "{told}");
     // The connections stay until the server has moved.
     let is_there = |status: &Status| {
         let member = status.member(&name);

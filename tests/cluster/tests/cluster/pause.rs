@@ -112,10 +112,7 @@ fn a_pause_with_an_end_ends_by_itself_and_not_before() {
     let before = bed.boss();
     let follower = (before.index + 1) % 3;
     let said = run_bossctl(&bed, follower, &["pause", "--for", "3s", "--reason", "a moment"]);
-    assert!(
-        said.starts_with("paused until ") && said.ends_with("undo: bossctl resume\n"),
-        "{said}"
-    );
+    assert!(said.starts_with("paused until ") && said.ends_with("control.sock resume\n"), "{said}");
     bed.host_dies(before.index);
     let until_s =
         bed.until("the end of the pause", |seen| seen[follower].status()?.paused.as_ref()?.until_s);

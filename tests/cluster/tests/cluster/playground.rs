@@ -1,6 +1,7 @@
 //! `bossctl playground`: its message when a check fails, and what is left when it ends or crashes.
 
-use std::fs;
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
@@ -61,15 +62,34 @@ fn the_next_playground_cleans_up_after_a_killed_one() {
     assert_eq!(left(home.path()), Vec::<PathBuf>::new());
 }
 
+#[test]
+fn relative_paths_with_a_space_work_and_so_does_the_command_that_is_printed() {
+    let home = tempfile::tempdir().expect("a directory");
+    let inner = home.path().join("a b");
+    fs::create_dir(&inner).expect("ours");
+    fs::set_permissions(&inner, Permissions::from_mode(0o755)).expect("ours");
+    std::os::unix::fs::symlink(bossd(), home.path().join("daemon")).expect("ours");
+    let mut command = tour(Path::new("a b"));
+    let running =
+        command.current_dir(home.path()).env("BOSSD", "./daemon").spawn().expect("it starts");
+    let dir = directory(&inner);
+    executor(&dir, "gamma");
+    kill(Pid::from_raw(running.id().cast_signed()), Signal::SIGINT).expect("it runs");
+    let output = running.wait_with_output().expect("it ends");
+    let said = String::from_utf8_lossy(&output.stdout);
+    let line = format!("bossctl --socket '{}/alpha/run/control.sock' status", dir.display());
+    assert!(said.contains(&line), "{said}");
+}
+
 fn start(home: &Path) -> Child {
-    Command::new(bossctl())
-        .args(["playground", "--script"])
-        .env("TMPDIR", home)
-        .env("BOSSD", bossd())
-        .stdin(Stdio::null())
-        .stdout(Stdio::piped())
-        .spawn()
-        .expect("it starts")
+    tour(home).spawn().expect("it starts")
+}
+
+fn tour(home: &Path) -> Command {
+    let mut command = Command::new(bossctl());
+    command.args(["playground", "--script"]).env("TMPDIR", home).env("BOSSD", bossd());
+    command.stdin(Stdio::null()).stdout(Stdio::piped());
+    command
 }
 
 fn left(home: &Path) -> Vec<PathBuf> {

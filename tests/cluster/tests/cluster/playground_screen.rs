@@ -18,6 +18,7 @@ fn the_screen_shows_what_keys_do_and_fills_a_window_that_grows() {
     screen.shows(&["boss playground SAFE", ">1 alpha", ", epoch"]);
     let first = screen.text();
     assert!(first.lines().all(|line| line.chars().count() <= 80), "{first}");
+    assert!(first.contains("export BOSS_SOCKET="), "for another terminal: {first}");
     screen.type_keys(&["Down"]);
     screen.shows(&[">2 beta"]);
     screen.type_keys(&["d"]);
