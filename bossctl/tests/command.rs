@@ -163,7 +163,7 @@ fn assert_is_0_only_for_the_epoch_of_a_lease_that_still_runs() {
         (alpha_acts(600_000), "1790000006", 1, "acts under epoch 1790000007, not 1790000006"),
         (alpha_acts(0), "1790000007", 1, "alpha is not boss"),
         (status_with(|_| {}), "1790000007", 1, "beta is not boss: alpha is"),
-        (promoting, "1790000007", 1, "a promote hook needs no assert"),
+        (promoting, "1790000007", 1, "alpha is still being promoted"),
     ];
     for (reply, epoch, code, text) in cases {
         let daemon = Daemon::new(vec![vec![reply]]);

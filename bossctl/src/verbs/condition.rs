@@ -159,8 +159,7 @@ fn acting_under(status: &Status, epoch: u64) -> Result<u64, String> {
     let own = status.boss.as_ref().filter(|boss| boss.node == *node && acts(status));
     match (own, &status.boss) {
         (None, _) if status.this.phase == Phase::Promoting => Err(format!(
-            "{node} is still being promoted; a promote hook needs no assert, because bossd ends it \
-             with the lease"
+            "{node} is still being promoted; assert succeeds only after all promote hooks have ended"
         )),
         (Some(own), _) if own.epoch == epoch => Ok(status.this.lease_left_ms.unwrap_or_default()),
         (Some(own), _) => Err(format!("{node} acts under epoch {}, not {epoch}", own.epoch)),
