@@ -16,7 +16,7 @@ use harness::{BROKEN, Bed, bossctl, until};
 use nix::sys::signal::{Signal, kill};
 use serde_json::Value;
 
-use crate::steps::{all_say, drain, patient};
+use crate::steps::{all_say, drain, patient, whole};
 use crate::{three, with_script};
 
 fn explanation(bed: &Bed, asked: usize, node: Option<&str>) -> Explanation {
@@ -243,15 +243,20 @@ fn a_configuration_in_the_state_directory_is_not_overwritten() {
     let (file, node_file) = (bed.node(0).config(), dir.join("node.toml"));
     let text = fs::read_to_string(&node_file).expect("ours");
     fs::write(&node_file, text.replace(&format!("{}/state", dir.display()), ".")).expect("ours");
+    fs::remove_dir(dir.join("state")).expect("the state file has this name");
     let before = [&file, &node_file].map(|file| fs::read_to_string(file).expect("ours"));
     bed.start_all().expect("started");
-    let boss = bed.boss();
-    bed.agree_on(&boss);
+    let boss = whole(&mut bed);
     // The file is written before the state of the next version is.
     until("the drain", || drain(&bed, boss.index, &boss.name).ok());
     let next = bed.boss_after(&boss);
-    bed.agree_on(&next);
-    assert!(dir.join("lock").exists(), "it is the state directory");
+    let knows_it = |status: &control::model::Status| {
+        status.boss.as_ref().is_some_and(|it| it.epoch == next.epoch)
+    };
+    bed.until("the next boss on this node", |seen| {
+        seen[0].status().filter(|it| knows_it(it)).map(drop)
+    });
+    assert!(dir.join("state").is_file(), "it is the state directory");
     assert_eq!([&file, &node_file].map(|file| fs::read_to_string(file).expect("ours")), before);
 }
 
