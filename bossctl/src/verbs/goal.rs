@@ -74,6 +74,9 @@ fn out_of_service(status: &Status, node: &str, after: Option<u64>) -> Result<Str
     if status.boss.as_ref().is_some_and(|boss| boss.node == node) {
         return Err(format!("{node} is still the boss"));
     }
+    if status.node == node && matches!(status.this.phase, Phase::Demoting | Phase::Fencing) {
+        return Err(format!("{node} has not demoted yet"));
+    }
     let drained = status.member(node).filter(|member| member.drained.is_some());
     let member = drained.ok_or_else(|| format!("{node} is not drained"))?;
     // The entry stays until the tasks of the role have ended (PROTOCOL.md, G6).
@@ -127,6 +130,20 @@ mod tests {
 
     fn alpha_is_boss() -> Status {
         serde_json::from_str(include_str!("../../../control/tests/status.json")).expect("golden")
+    }
+
+    /// As after a restart in the middle of a demote.
+    #[test]
+    fn a_node_that_still_demotes_is_in_service_although_it_knows_no_boss() {
+        let mut status = Status { boss: None, ..alpha_is_boss() };
+        for member in &mut status.members {
+            (member.drained, member.role) = (Some(Drained { reason: None, until_s: None }), None);
+        }
+        let goal = Goal::OutOfService { node: None, after: None };
+        status.this.phase = Phase::Fencing;
+        assert_eq!(goal.look(&status), missing("beta has not demoted yet"));
+        status.this.phase = Phase::Idle;
+        assert!(goal.look(&status).is_ok());
     }
 
     fn missing(text: &str) -> Result<String, Missing> {
