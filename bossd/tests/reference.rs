@@ -47,7 +47,7 @@ const COMPANIONS: [(&str, &str); 17] = [
     ),
 ];
 
-const A_CHECK: &str = "name = \"a\"\nrun = [\"/bin/x\"]";
+const A_CHECK: &str = "name = \"a\"\nprocess = \"x\"";
 
 /// Keys that cannot stand beside another one of their section.
 const ALTERNATIVES: [&str; 7] = [

@@ -88,8 +88,13 @@ pub(super) fn check_checks(
         let (rise, fall) = (count("rise"), count("fall"));
         let weight = check_weight(table, problems);
         let user = table.string("user", parse_user, problems);
-        if let Some(kind) = &kind {
-            refuse_keys_of_run(table, kind, problems);
+        // It would look like a condition on a process.
+        if let (Some(user), Some(kind)) = (&user, &kind)
+            && !matches!(kind, CheckKind::Run(_))
+            && !problems.has_run
+        {
+            let message = format!("`user` has no effect on a check with `{}`", kind.key());
+            problems.add(&user.at, Mistake::new(message, "remove it: it is only for `run`"));
         }
         Some(CheckConfig {
             name: name?.value.to_owned(),
@@ -103,19 +108,6 @@ pub(super) fn check_checks(
         })
     });
     checked.collect()
-}
-
-/// Refuses the keys that only a program has. `user` would look like a condition on a process.
-fn refuse_keys_of_run(table: &Table<'_>, kind: &CheckKind, problems: &mut Problems<'_>) {
-    if matches!(kind, CheckKind::Run(_)) || problems.has_run {
-        return;
-    }
-    for key in ["user", "timeout"] {
-        if let Some(at) = table.place_of(key) {
-            let message = format!("`{key}` has no effect on a check with `{}`", kind.key());
-            problems.add(&at, Mistake::new(message, "remove it: it is only for `run`"));
-        }
-    }
 }
 
 fn time(table: &Table<'_>, key: &str, least: Span, problems: &mut Problems<'_>) -> Option<Span> {

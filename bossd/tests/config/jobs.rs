@@ -96,11 +96,6 @@ fn mistakes_are_answered_with_a_remedy() {
             "`user` has no effect on a check with `process`",
             "only for `run`",
         ),
-        (
-            "[[check]]\nname = \"a\"\nunit = \"x\"\ntimeout = \"5s\"\n",
-            "`timeout` has no effect on a check with `unit`",
-            "only for `run`",
-        ),
         ("[node]\nstate-directory = \"/run/boss/\"\n", "is the run directory too", "of its own"),
         ("[[check]]\nname = \"a\"\n", "does not say what to look at", "process ="),
         (
