@@ -246,7 +246,9 @@ impl Connection {
         };
         if let Err(refusal) = self.require(asked.needs()).await {
             if let Some(what) = asked.change() {
-                tracing::info!("{what} asked for by {}: not permitted", self.caller);
+                let is_unknown = refusal.kind == RefusalKind::TryAgain;
+                let why = if is_unknown { "its rights are unknown" } else { "not permitted" };
+                tracing::info!("{what} asked for by {}: {why}", self.caller);
             }
             return Ok(Err(refusal.into()));
         }
