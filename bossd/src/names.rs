@@ -41,7 +41,7 @@ pub enum Question {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Found {
     /// The answer to [`Question::Host`] and [`Question::Service`]: at least one address.
-    Addresses(Vec<SocketAddr>),
+    Addresses(#[serde(with = "as_texts")] Vec<SocketAddr>),
     /// The answer to [`Question::Group`]; `None` if the group does not exist.
     Group(Option<u32>),
     /// The answer to [`Question::GroupsOf`].
@@ -57,7 +57,7 @@ impl Question {
         match self {
             Self::Host(host) => {
                 let found = host.to_socket_addrs().map_err(|error| error.to_string())?;
-                let found: Vec<_> = found.take(MOST_ADDRESSES).collect();
+                let found = best(found.collect(), MOST_ADDRESSES);
                 if found.is_empty() {
                     return Err("it has no address".to_owned());
                 }
@@ -101,6 +101,34 @@ impl Question {
     }
 }
 
+/// Returns the first addresses, those that are link-local last. For the name of this host, the system may
+/// put them first, although other hosts get other ones.
+fn best(mut found: Vec<SocketAddr>, most: usize) -> Vec<SocketAddr> {
+    let is_link_local =
+        |it: &mut SocketAddr| matches!(it, SocketAddr::V6(it) if it.ip().is_unicast_link_local());
+    let last: Vec<_> = found.extract_if(.., is_link_local).collect();
+    found.into_iter().chain(last).take(most).collect()
+}
+
+/// The binary form of an address would lose its interface, which a link-local one needs.
+mod as_texts {
+    use serde::de::Error;
+    use serde::{Deserializer, Serializer};
+
+    use super::{Deserialize, SocketAddr};
+
+    pub(super) fn serialize<S: Serializer>(all: &[SocketAddr], to: S) -> Result<S::Ok, S::Error> {
+        to.collect_seq(all.iter().map(ToString::to_string))
+    }
+
+    pub(super) fn deserialize<'d, D: Deserializer<'d>>(
+        from: D,
+    ) -> Result<Vec<SocketAddr>, D::Error> {
+        let texts = Vec::<String>::deserialize(from)?;
+        texts.iter().map(|text| text.parse().map_err(D::Error::custom)).collect()
+    }
+}
+
 /// `bossd --look-up QUESTION`: writes the answer to standard output. Returns the exit status.
 #[inline(never)]
 pub fn run(question: &str) -> u8 {
@@ -134,5 +162,15 @@ mod tests {
         assert_eq!(Question::GroupsOf(u32::MAX - 7).answer(), Ok(Found::Groups(Vec::new())));
         // Refused without a query to a name server.
         assert!(Question::Host("no port".to_owned()).answer().is_err());
+    }
+
+    #[test]
+    fn a_link_local_address_comes_last_and_reaches_the_elector_with_its_interface() {
+        let [local, first, second] = ["[fe80::5%3]:7", "192.0.2.1:7", "[2001:db8::1]:7"]
+            .map(|text| text.parse::<SocketAddr>().expect("an address"));
+        assert_eq!(best(vec![local, first, second], 2), [first, second]);
+        let found = Found::Addresses(best(vec![local, first], 2));
+        let bytes = postcard::to_vec(&found).expect("it has only texts");
+        assert_eq!(postcard::from_bytes(&bytes), Ok(Found::Addresses(vec![first, local])));
     }
 }

@@ -60,8 +60,12 @@ impl LookUps {
             return;
         };
         if let (Question::Host(name), Ok(Found::Addresses(addresses))) = (question, answer) {
-            let host = KnownHost { addresses: addresses.clone(), at: now(), is_stale: false };
-            state.hosts.insert(name, host);
+            // A name server that is slow stays so, and would cause a line for each look-up.
+            let is_late = receivers.iter().all(oneshot::Sender::is_closed);
+            let is_stale = is_late && state.hosts.get(&name).is_some_and(|host| host.is_stale);
+            state
+                .hosts
+                .insert(name, KnownHost { addresses: addresses.clone(), at: now(), is_stale });
         }
         drop(state);
         for receiver in receivers {
@@ -107,7 +111,7 @@ impl LookUps {
             (Ok(Found::Addresses(addresses)), _) => Ok(addresses),
             (Ok(_), _) => Err("the answer was for another question".to_owned()),
             (Err(why), Some((addresses, _))) => {
-                // Logged once, until a look-up succeeds again.
+                // Logged once, until an answer comes in time again.
                 if let Some(host) = self.lock().hosts.get_mut(name)
                     && !std::mem::replace(&mut host.is_stale, true)
                 {
@@ -117,6 +121,12 @@ impl LookUps {
             }
             (Err(why), None) => Err(why),
         }
+    }
+
+    /// Returns the last known addresses of `HOST:PORT`, without a look-up.
+    pub(super) fn known(&self, name: &str) -> Vec<SocketAddr> {
+        let of_host = |_| self.lock().hosts.get(name).map_or_default(|host| host.addresses.clone());
+        name.parse().map_or_else(of_host, |literal| vec![literal])
     }
 
     /// Lets the next look-up of this name ask the system.
@@ -235,7 +245,12 @@ pub(crate) mod tests {
         assert_eq!(*asked.lock().expect("whole"), [(1, question)]);
         let found = vec!["192.0.2.7:7".parse().expect("an address")];
         look_ups.answered(1, &Ok(Found::Addresses(found.clone())));
-        assert_eq!(look_ups.addresses("beta:7").await, Ok(found));
+        assert_eq!(look_ups.addresses("beta:7").await, Ok(found.clone()));
+
+        look_ups.lock().hosts.get_mut("beta:7").expect("known").at = Moment::default();
+        assert_eq!(look_ups.addresses("beta:7").await, Ok(found.clone()));
+        look_ups.answered(2, &Ok(Found::Addresses(found)));
+        assert!(look_ups.lock().hosts["beta:7"].is_stale, "the log is not told again");
     }
 
     #[tokio::test]

@@ -11,6 +11,7 @@
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, UdpSocket};
 
+use control::host::lacking;
 use election::{Member, Span};
 use tracing::{info, warn};
 
@@ -77,6 +78,12 @@ pub(super) async fn listen_address(
         look_ups.forget(listen);
         (listen, found) = wait_for_address(&own.addresses, look_ups, executor).await?;
     }
+    if let Some(ip) = lacking(&found.to_string()) {
+        warn!(
+            "[node] listen = \"{listen}\": {ip} is not an address of this host, but the system allows \
+             a socket there. If no member connects, correct the address and restart bossd"
+        );
+    }
     let members = &config.cluster.state.members;
     // If the operator wrote the loopback address, or a name that is not the member's address, it is
     // intended.
@@ -97,13 +104,14 @@ pub(super) async fn listen_address(
 }
 
 /// Returns the unspecified address of the IP version by which the first member on another host is
-/// reached, as far as that is known. Returns `None` if all members are on this host.
+/// reached. If that is not known yet, it is the one for both versions. Returns `None` if all members are
+/// on this host.
 async fn unspecified_address(others: &[String], look_ups: &LookUps) -> Option<IpAddr> {
     for other in others {
         let found = look_ups.addresses_within(other, BRIEFLY).await.unwrap_or_default();
         if found.is_empty() || found.iter().any(|address| !address.ip().is_loopback()) {
-            let is_v6 = !found.is_empty() && found.iter().all(SocketAddr::is_ipv6);
             let (v4, v6) = (Ipv4Addr::UNSPECIFIED.into(), Ipv6Addr::UNSPECIFIED.into());
+            let is_v6 = found.iter().all(SocketAddr::is_ipv6) && UdpSocket::bind((v6, 0)).is_ok();
             return Some(if is_v6 { v6 } else { v4 });
         }
     }
@@ -180,6 +188,8 @@ async fn first_of_this_host<'a>(
     let mut error = io::Error::from(io::ErrorKind::AddrNotAvailable);
     for listen in addresses {
         match check_address(listen, look_ups).await {
+            // With `ip_nonlocal_bind`, the system allows each of them.
+            Ok(found) if addresses.len() > 1 && lacking(&found.to_string()).is_some() => {}
             Ok(found) => return Ok((listen.as_str(), found)),
             Err(why) => error = why,
         }
@@ -191,7 +201,13 @@ async fn first_of_this_host<'a>(
 async fn check_address(listen: &str, look_ups: &LookUps) -> io::Result<SocketAddr> {
     let addresses = look_ups.addresses(listen).await.map_err(io::Error::other)?;
     let address = *addresses.first().ok_or(io::ErrorKind::AddrNotAvailable)?;
-    check_ip(address.ip()).map(|()| address)
+    let is_name = listen.parse::<SocketAddr>().is_err();
+    match check_ip(address.ip()) {
+        Err(error) if is_name => {
+            Err(io::Error::new(error.kind(), format!("{}: {error}", address.ip())))
+        }
+        checked => checked.map(|()| address),
+    }
 }
 
 fn check_ip(ip: IpAddr) -> io::Result<()> {
@@ -300,6 +316,6 @@ mod tests {
             Some(Ipv6Addr::UNSPECIFIED.into())
         );
         // A name that cannot be looked up now does not count as a name of this host.
-        assert_eq!(unspecified_address(&["no port"]).await, Some(Ipv4Addr::UNSPECIFIED.into()));
+        assert!(unspecified_address(&["no port"]).await.is_some());
     }
 }

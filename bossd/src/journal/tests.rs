@@ -140,6 +140,12 @@ fn alarms() -> [ExecutorAlarm; 3] {
 /// reason.
 const WITHOUT_KIND: &[(&str, &str, &str)] = &[
     (
+        "elector/own_address.rs",
+        "[node] listen = \\\"{listen}\\\": {ip} is not an address of this host, but the system allows a \
+         socket there. If no member connects, correct the address and restart bossd",
+        "a hint at the start; a member that is not connected has a line with a kind",
+    ),
+    (
         "elector/control/permissions.rs",
         "cannot look up the group {name} ({error}): until then it has no rights",
         "about permissions; the request itself is unaffected",

@@ -6,25 +6,43 @@ use std::cmp::Reverse;
 use std::fs;
 use std::io::{self, ErrorKind, Read, Write};
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, TcpStream, ToSocketAddrs, UdpSocket};
+use std::thread;
 use std::time::Duration;
 
 use simple_dns::rdata::RData;
 use simple_dns::{CLASS, Name, Packet, PacketFlag, Question, RCODE, TYPE, header_buffer};
 use uuid::Uuid;
 
+use super::best;
+
 /// Returns the addresses of all servers in the SRV records of `name`.
 pub(super) fn addresses(name: &str) -> Result<Vec<SocketAddr>, String> {
     let servers = name_servers(&fs::read_to_string(RESOLV_CONF).unwrap_or_default());
     let targets = targets(name, &servers)?;
     // A server whose name is unknown does not hide the others.
-    let known =
-        targets.iter().filter_map(|(host, port)| (host.as_str(), *port).to_socket_addrs().ok());
-    let found: Vec<_> = known.flatten().take(MOST_ADDRESSES).collect();
+    let look_up =
+        |host: &str, port| (host, port).to_socket_addrs().map_or_default(Iterator::collect);
+    let found = best(side_by_side(&targets, &look_up), MOST_ADDRESSES);
     if found.is_empty() {
         let hosts: Vec<_> = targets.into_iter().map(|(host, _)| host).collect();
         return Err(format!("no host in its SRV records has an address: {}", hosts.join(", ")));
     }
     Ok(found)
+}
+
+/// Looks the first hosts up at the same time. Each look-up waits five seconds for a name server that is
+/// dead, so two in a row would be too late.
+fn side_by_side(
+    targets: &[(String, u16)],
+    look_up: &(impl Fn(&str, u16) -> Vec<SocketAddr> + Sync),
+) -> Vec<SocketAddr> {
+    thread::scope(|scope| {
+        let threads = targets.iter().take(MOST_ADDRESSES).filter_map(|(host, port)| {
+            thread::Builder::new().spawn_scoped(scope, || look_up(host, *port)).ok()
+        });
+        let threads: Vec<_> = threads.collect();
+        threads.into_iter().flat_map(|thread| thread.join().unwrap_or_default()).collect()
+    })
 }
 
 /// Returns the name servers in a resolv.conf, or the one on this host if it lists none, as the
@@ -133,7 +151,7 @@ const MOST_ADDRESSES: usize = 64;
 #[cfg(test)]
 mod tests {
     use std::net::TcpListener;
-    use std::thread;
+    use std::sync::{Condvar, Mutex};
 
     use simple_dns::rdata::SRV;
     use simple_dns::{QTYPE, ResourceRecord};
@@ -214,6 +232,21 @@ mod tests {
             let empty = name_server(code, false, hosts);
             assert_eq!(targets(NAME, &[empty]), Err("it has no SRV records".to_owned()));
         }
+    }
+
+    #[test]
+    fn no_host_waits_for_the_look_up_of_another_one() {
+        let (begun, has_begun) = (Mutex::new(0), Condvar::new());
+        let look_up = |_: &str, port| {
+            let mut begun = begun.lock().expect("whole");
+            *begun += 1;
+            has_begun.notify_all();
+            let waited = has_begun.wait_timeout_while(begun, PATIENCE * 10, |begun| *begun < 2);
+            let is_late = waited.expect("whole").1.timed_out();
+            if is_late { Vec::new() } else { vec![(Ipv4Addr::LOCALHOST, port).into()] }
+        };
+        let found = side_by_side(&[("a".to_owned(), 7), ("b".to_owned(), 8)], &look_up);
+        assert_eq!(found.iter().map(SocketAddr::port).collect::<Vec<_>>(), [7, 8]);
     }
 
     #[test]

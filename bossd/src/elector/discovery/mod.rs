@@ -156,7 +156,7 @@ impl Discovery {
             return;
         }
         let credentials = Arc::new(credentials(config, tls, cluster_ids, &self.can_join));
-        let own = OwnAddress::new(config, self.listen);
+        let own = OwnAddress::new(config, self.listen, self.look_ups.clone());
         for way in ways {
             let reporter = self.reporter.clone();
             let beacon = Beacon::new(way, Arc::clone(&credentials), own.clone(), reporter);

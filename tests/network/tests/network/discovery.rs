@@ -14,13 +14,13 @@ use network::{HostsFiles, NameServer, Options, Site, address, address6, names, p
 use crate::{allowed, renewals};
 
 /// An address that no host has at the start.
-fn other_address(host: usize) -> Ipv4Addr {
+pub(crate) fn other_address(host: usize) -> Ipv4Addr {
     let [a, b, c, last] = address(host).octets();
     Ipv4Addr::new(a, b, c, last + 50)
 }
 
 /// Adds lines to a host's section `[discovery]`, which is the last one in its file.
-fn set_discovery(site: &Site, host: usize, lines: &str) {
+pub(crate) fn set_discovery(site: &Site, host: usize, lines: &str) {
     let file = site.node(host).dir.join("node.toml");
     let mut file = OpenOptions::new().append(true).open(file).expect("ours");
     writeln!(file, "\n[discovery]\n{lines}").expect("ours");

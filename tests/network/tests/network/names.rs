@@ -4,6 +4,7 @@ use std::fs;
 
 use network::{Firewall, HostsFiles, Options, Site, address, names, plan};
 
+use crate::discovery::set_discovery;
 use crate::{allowed, renewals};
 
 /// Creates a site whose members use host names, also for listening. `line` returns how each host
@@ -82,6 +83,24 @@ fn a_cluster_forms_where_each_hosts_own_name_is_a_loopback_address() {
 }
 
 #[test]
+fn members_that_listen_on_all_addresses_announce_themselves_where_the_names_of_the_others_lead() {
+    let Some((mut site, _files)) = by_names(debian_line) else { return };
+    for host in 0..3 {
+        let lines = format!(
+            "link add out0 type veth peer name out1\nlink set out0 up\nlink set out1 up\n\
+             address add 198.51.100.{}/24 dev out0\nroute add default via 198.51.100.254\n",
+            host + 1
+        );
+        site.lan().host(host).ip(&lines).expect("our own host");
+        set_discovery(&site, host, "broadcast = true");
+    }
+    site.start_all().expect("started");
+    site.until("the announcements of both others", |seen| {
+        (seen[0].status()?.discovery.first()?.found == 2).then_some(())
+    });
+}
+
+#[test]
 fn a_member_that_lost_its_links_while_no_name_is_known_dials_the_addresses_it_knew() {
     let Some((mut site, files)) = by_names(|_, member| true_line(member)) else { return };
     site.start_all().expect("started");
@@ -124,6 +143,26 @@ fn a_member_with_both_versions_of_ip_waits_for_the_one_that_the_others_use() {
     add_ipv6(&site, 2);
     let boss = site.boss();
     site.agree_on(&boss);
+    site.judge(Some(&boss));
+}
+
+#[test]
+fn members_with_only_ipv6_connect_if_they_start_before_their_name_server() {
+    let own = |host, member| if host == member { debian_line(host, member) } else { String::new() };
+    let Some((mut site, files)) = by_names(own) else { return };
+    for host in 0..3 {
+        add_ipv6(&site, host);
+        site.start_node(host).expect("started");
+    }
+    for host in 0..3 {
+        site.logged(host, "listening on all addresses");
+    }
+    for host in 0..3 {
+        let others = (0..3).filter(|member| *member != host).map(line_of_ipv6);
+        let lines: Vec<_> = others.chain([debian_line(host, host)]).collect();
+        files.set(host, &lines.join("\n")).expect("our own hosts");
+    }
+    let boss = site.boss();
     site.judge(Some(&boss));
 }
 

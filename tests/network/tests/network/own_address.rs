@@ -5,9 +5,11 @@ use std::fs;
 
 use bossctl::playground::cluster::Plan;
 use control::interface::Switchover;
-use harness::Edge;
+use control::member_change::ChangeMember;
+use harness::{Bed, Edge, until};
 use network::{Options, SHARED, Site, address, hooks, names, plan};
 
+use crate::discovery::other_address;
 use crate::{allowed, renewals};
 
 /// Replaces a text in a file of each node. The text must be there.
@@ -94,6 +96,40 @@ fn a_virtual_ipv6_address_is_not_the_source_of_a_boss_that_listens_on_all_addres
     }
     site.start_all().expect("started");
     stays_and_hands_over(&mut site);
+}
+
+/// Hosts with a load balancer often allow sockets on addresses that they do not have.
+#[test]
+fn a_member_that_is_about_to_move_listens_on_the_address_that_it_has() {
+    if !allowed() {
+        return;
+    }
+    let mut site = Site::start(&plan(3), Options::default());
+    let boss = site.boss();
+    let follower = (boss.index + 1) % 3;
+    let allow = || fs::write("/proc/sys/net/ipv4/ip_nonlocal_bind", "1");
+    site.lan().host(follower).within(allow).expect("our own host").expect("allowed");
+    let (name, new) =
+        (site.node(follower).name.clone(), format!("{}:26770", other_address(follower)));
+    let change = ChangeMember::set_address(&name, &new);
+    until("the change", || site.client(boss.index).change_member(&change).ok());
+    let state = site.node(follower).dir.join("state/state");
+    until("the new address on its disk", || {
+        fs::read_to_string(&state).ok().filter(|text| text.contains(&new))
+    });
+    site.power_off(follower);
+    site.power_on(follower);
+    site.agree_on(&boss);
+
+    // With a single address there is no choice.
+    site.power_off(follower);
+    let file = site.node(follower).dir.join("node.toml");
+    let text = fs::read_to_string(&file).expect("ours");
+    fs::write(&file, text.replace(&format!("{}:", address(follower)), "192.0.2.7:")).expect("ours");
+    site.power_on(follower);
+    site.logged(follower, "192.0.2.7 is not an address of this host");
+    // The site looks for the shared address with a socket, which that host always allows.
+    Bed::judge(&site, Some(&boss));
 }
 
 #[test]

@@ -5,6 +5,7 @@ use std::net::Ipv4Addr;
 
 use super::super::announcement::tests::{announcement, datagram};
 use super::*;
+use crate::elector::look_ups::LookUps;
 use crate::elector::view::explain::tests::background;
 use crate::tls::TlsMaterial;
 use crate::tls::authority::Authority;
@@ -25,7 +26,8 @@ fn beacon(authority: &Authority, me: &str) -> (Beacon, mpsc::Receiver<DiscoveryR
         authorities: vec![authority.certificate()],
         can_join: Arc::new(AtomicBool::new(true)),
     };
-    let own = OwnAddress::new(background(Ok(())).config(), SocketAddr::new(LOOPBACK, 26_770));
+    let (listen, look_ups) = (SocketAddr::new(LOOPBACK, 26_770), LookUps::new(|_, _| false));
+    let own = OwnAddress::new(background(Ok(())).config(), listen, look_ups);
     let (reporter, reports) = mpsc::channel(16);
     (Beacon::new(GROUP, Arc::new(credentials), own, reporter), reports)
 }
