@@ -181,6 +181,13 @@ impl Node {
         self.peers.get(node).is_some_and(|peer| peer.connected)
     }
 
+    /// Returns whether the other node is connected with the incarnation that the cluster knows. With another
+    /// state directory, its vote does not count.
+    pub fn is_connected_and_known(&self, node: &NodeId) -> bool {
+        let state = &self.hard.state;
+        self.peers.get(node).is_some_and(|it| it.connected && state.knows(node, it.incarnation))
+    }
+
     /// Returns whether the node has left in order after [`crate::Command::Leave`].
     pub fn has_left(&self) -> bool {
         self.left

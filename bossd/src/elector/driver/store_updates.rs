@@ -106,9 +106,9 @@ impl Driver {
     }
 }
 
-/// Returns whether the other servers with a vote are connected.
+/// Returns whether the other servers with a vote are connected, and their votes count.
 fn all_are_here(node: &Node, me: &NodeId) -> bool {
-    other_voting_servers(node, me).all(|name| node.is_connected(name))
+    other_voting_servers(node, me).all(|name| node.is_connected_and_known(name))
 }
 
 fn other_voting_servers<'n>(node: &'n Node, me: &NodeId) -> impl Iterator<Item = &'n NodeId> {

@@ -20,16 +20,22 @@ const SECRET: &str = "hunter2hunter3";
 
 /// Prepares two servers with a record at this address, which needs no credentials.
 pub(crate) fn prepare(address: &str) -> Bed {
-    let timing = "profile = \"pair\"".to_owned();
-    let plan = Plan { timing, ..harness::plan(&["alpha", "beta"]) };
-    Bed::prepare(&with_record(plan, address))
+    Bed::prepare(&with_record(two(), address))
+}
+
+pub(crate) fn two() -> Plan {
+    Plan { timing: "profile = \"pair\"".to_owned(), ..harness::plan(&["alpha", "beta"]) }
 }
 
 /// Starts two servers with a record in a store that wants credentials, and waits until each of them
 /// can lose the other.
 pub(crate) fn start() -> (StoreServer, Bed, Acting) {
+    start_with(two())
+}
+
+pub(crate) fn start_with(plan: Plan) -> (StoreServer, Bed, Acting) {
     let store = StoreServer::start();
-    let mut bed = prepare(&store.address("web"));
+    let mut bed = Bed::prepare(&with_record(plan, &store.address("web")));
     with_s3_keys(&bed);
     bed.start_all().expect("started");
     // Each server checks it for itself, and the boss does not wait for the other one.

@@ -12,9 +12,11 @@ use harness::{Bed, until};
 
 use crate::hooks_under_fire::ctl;
 use crate::pair::{
-    prepare, promises, ready, start, tie, with_credentials, with_reader_keys, with_s3_keys,
+    prepare, promises, ready, start, start_with, tie, two, with_credentials, with_reader_keys,
+    with_s3_keys,
 };
 use crate::reloading::reload;
+use crate::state_directory::wipe;
 use crate::steps::{all_say, nobody_acts, renewals, restart, stop_all};
 
 #[test]
@@ -168,6 +170,25 @@ fn a_boss_that_acts_alone_refuses_a_reload_with_credentials_that_would_stop_it()
     with_credentials(&bed, "aws_access_key_id = next\naws_secret_access_key = x\n");
     assert!(reload(&bed, boss.index).taken);
     until("the end of the warning", || (!warns(&bed)).then_some(()));
+    renewals(&mut bed, &boss, 5);
+    bed.judge(Some(&boss));
+}
+
+#[test]
+fn a_server_whose_vote_does_not_count_is_no_reason_to_take_credentials_without_a_trial() {
+    let mut plan = two();
+    plan.election += "\nreadmit = false";
+    let (_store, mut bed, boss) = start_with(plan);
+    let wiped = 1 - boss.index;
+    let name = bed.node(wiped).name.clone();
+    wipe(&mut bed, wiped);
+    bed.until("a server that is connected, but has lost its vote", |seen| {
+        let member = seen[boss.index].status()?.member(&name)?;
+        (member.connected && member.vote_lost.is_some()).then_some(())
+    });
+    with_reader_keys(&bed);
+    let (code, said) = ctl(&bed, boss.index, &["reload", "--wait"]);
+    assert!(code == Some(1) && said.contains("needs the store"), "{said}");
     renewals(&mut bed, &boss, 5);
     bed.judge(Some(&boss));
 }
