@@ -85,7 +85,12 @@ impl PresenceReport {
         let is_unsafe = self.verdict.map(|level| level == Level::Unsafe);
         extensions.extend(is_unsafe.map(|is_unsafe| (IS_UNSAFE, to_bytes(&is_unsafe))));
         extensions.extend(self.youngest.as_ref().map(|it| (YOUNGEST, to_bytes(it))));
-        encode(self, &extensions)
+        // The receiver would cut the leader off for a longer text, again after each connection.
+        let mut changes = self.changes.clone();
+        for RecordedChange { text, .. } in &mut changes {
+            text.truncate(text.floor_char_boundary(LONGEST_TEXT));
+        }
+        encode(&Self { absent: self.absent.clone(), changes, ..Self::default() }, &extensions)
     }
 
     /// Returns the same report for a receiver that gets it so much later.
@@ -132,7 +137,7 @@ impl PresenceReport {
 
 /// The number of changes of members in the history.
 pub const MOST_CHANGES: usize = 64;
-/// In bytes: two names and an address fit.
+/// In bytes: two names and an address fit, except the longest of a store.
 const LONGEST_TEXT: usize = 1024;
 /// The number of the extension with [`PresenceReport::troubles`].
 const TROUBLES: u16 = 1;
@@ -178,7 +183,14 @@ mod tests {
             report(0, MOST_CHANGES + 1, ""),
             report(0, 1, &"x".repeat(LONGEST_TEXT + 1)),
         ] {
-            assert!(PresenceReport::of_body(&long.to_body()).is_err());
+            assert!(PresenceReport::of_body(&encode(&long, &Extensions::new())).is_err());
         }
+    }
+
+    #[test]
+    fn a_change_with_the_longest_address_of_a_store_arrives_shortened() {
+        let text = format!("tie has the address run:/{}", "ä".repeat(509));
+        let arrived = PresenceReport::of_body(&report(0, 1, &text).to_body()).expect("accepted");
+        assert_eq!(arrived.changes[0].text, text[..LONGEST_TEXT - 1]);
     }
 }
