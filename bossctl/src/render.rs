@@ -309,9 +309,7 @@ pub fn address(member: &Member) -> Option<&str> {
 /// Returns the role of a member, as far as the node that replied knows it.
 fn standing(status: &Status, member: &Member) -> &'static str {
     if let Some(store) = &member.store {
-        // The other server may lead by it.
-        let in_use = store.in_use || store.promise.as_ref().is_some_and(|it| it.left_ms > 0);
-        return match (member.connected && status.reads_store(), in_use) {
+        return match (member.connected && status.reads_store(), store.is_needed()) {
             (false, _) => "unknown",
             (true, _) if store.trouble.is_some() && !store.in_use => "no vote",
             (true, false) => "not needed",

@@ -88,7 +88,7 @@ pub(crate) fn row(status: &Status, member: &Member) -> Row {
 
 fn state(status: &Status, member: &Member) -> State {
     if let Some(store) = member.store.as_ref().filter(|_| member.connected) {
-        return State::Store(status.reads_store().then_some(store.in_use));
+        return State::Store(status.reads_store().then_some(store.is_needed()));
     }
     let boss = status.boss.as_ref().filter(|boss| boss.node == member.name);
     match boss {

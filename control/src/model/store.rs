@@ -46,6 +46,13 @@ pub struct StoreStatus {
     pub credentials_warning: Option<String>,
 }
 
+impl StoreStatus {
+    /// Returns whether a server may lead by the record: the one that answers, or the other one.
+    pub fn is_needed(&self) -> bool {
+        self.in_use || self.promise.as_ref().is_some_and(|promise| promise.left_ms > 0)
+    }
+}
+
 /// The record votes for no other node until the promise is over.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StorePromise {

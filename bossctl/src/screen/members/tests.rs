@@ -1,4 +1,4 @@
-use control::model::{Alarm, StoreStatus};
+use control::model::{Alarm, StorePromise, StoreStatus};
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 
@@ -102,6 +102,9 @@ fn a_store_that_answers_is_at_rest_until_a_leader_needs_it() {
     let gamma = &mut status.members[2];
     (gamma.connected, gamma.store) = (true, Some(StoreStatus::default()));
     assert_eq!(row(&status, &status.members[2]).state, State::Store(Some(false)));
+    let promise = StorePromise { to: "alpha".to_owned(), renewed_ms: 1, left_ms: 1 };
+    status.members[2].store.as_mut().expect("a store").promise = Some(promise);
+    assert_eq!(row(&status, &status.members[2]).state, State::Store(Some(true)));
     status.members[2].connected = false;
     assert_eq!(row(&status, &status.members[2]).state, State::Lost);
 }

@@ -4,7 +4,9 @@
 use std::collections::BTreeSet;
 
 use control::history::{Entry, History, MemberEvent};
-use control::model::{Check, CheckState, Kind, Paused, Phase, Presence, Status, TroubledObserver};
+use control::model::{
+    Check, CheckState, Kind, Paused, Phase, Presence, Status, StoreStatus, TroubledObserver,
+};
 use election::Epoch;
 
 use super::*;
@@ -246,6 +248,17 @@ fn each_state_of_the_boss_has_its_headline() {
             &format!(": {headline} (web)</title>"),
         ]);
     }
+}
+
+#[test]
+fn a_server_that_reaches_only_the_store_does_not_say_that_there_is_no_boss() {
+    let mut case = Case::well();
+    (case.status.boss, case.status.quorum.connected) = (None, 2);
+    let [alpha, _, tie] = &mut case.status.members[..] else { panic!("three members") };
+    (alpha.connected, alpha.leader, tie.store) = (false, false, Some(StoreStatus::default()));
+    case.says(&[">beta sees no boss</h1>", "may have a boss"]);
+    case.status.members[1].leader = true;
+    case.says(&[">No server is boss</h1>"]);
 }
 
 #[test]

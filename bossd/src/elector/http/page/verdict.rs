@@ -2,7 +2,7 @@
 //! moved, and what would happen next.
 
 use control::history::Entry;
-use control::model::{Boss, Level, Paused, Phase, Quorum};
+use control::model::{Boss, Level, Paused, Phase, Quorum, Status};
 
 use super::causes::{cause, without_boss};
 use super::text::Html;
@@ -89,7 +89,11 @@ fn is_old(view: &View<'_>) -> bool {
 
 /// Returns whether this node reaches so few others that they may have a boss without it.
 fn is_cut_off(view: &View<'_>) -> bool {
-    view.status.quorum.connected < view.status.quorum.needed
+    let Status { quorum, members, .. } = view.status;
+    // A record in a store answers both sides of a cut, and votes for the one that leads.
+    let is_shared = members.iter().any(|it| it.store.is_some() && it.votes_now())
+        && !members.iter().any(|it| it.leader);
+    quorum.connected < quorum.needed || (is_shared && quorum.connected == quorum.needed)
 }
 
 /// Adds what is wrong, with the remedies, and then remarks.
