@@ -26,7 +26,7 @@ pub(super) fn draw(picture: &PlaygroundPicture, paint: Paint, buffer: &mut Buffe
     let sheet = picture.help.then(|| Sheet {
         heading: "keys".to_owned(),
         lines: keys::sentences(nodes),
-        scrolled: 0,
+        ..Sheet::default()
     });
     let skipped = picture.said.len().saturating_sub(SAID);
     let mut said = picture.said[skipped..].to_vec();

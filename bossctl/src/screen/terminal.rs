@@ -6,6 +6,8 @@ use std::ffi::OsStr;
 use std::io;
 use std::os::fd::AsFd;
 use std::sync::Mutex;
+use std::thread;
+use std::time::Duration;
 
 use nix::errno::Errno;
 use nix::libc::_POSIX_VDISABLE;
@@ -14,13 +16,14 @@ use nix::sys::signal::{Signal, kill};
 use nix::sys::termios::{
     InputFlags, LocalFlags, SetArg, SpecialCharacterIndices, Termios, tcgetattr, tcsetattr,
 };
-use nix::unistd::{Pid, read, write};
+use nix::unistd::{Pid, getpgrp, read, tcgetpgrp, write};
 use ratatui::crossterm::Command;
 use ratatui::crossterm::cursor::{Hide, MoveTo, Show};
 use ratatui::crossterm::style::ResetColor;
 use ratatui::crossterm::terminal::{Clear, ClearType, EnterAlternateScreen, LeaveAlternateScreen};
 
 use super::Broken;
+use super::interrupt::Interrupt;
 use super::keys::{Press, Reader};
 
 /// Returns whether a terminal of this type can move the cursor. An unknown type counts as no.
@@ -55,14 +58,21 @@ impl Seat {
     }
 
     /// Restores the terminal and stops, as Ctrl-Z does. Takes the terminal again when the shell
-    /// continues the job.
-    pub(crate) fn suspend(self) -> Result<Self, Broken> {
+    /// continues the job in the foreground. Returns `None` if the program is to end before that.
+    pub(crate) fn suspend(self, interrupt: &Interrupt) -> Result<Option<Self>, Broken> {
         drop(self);
         // The whole job stops, because a script that waits for this process would block the shell.
         // Linux stops this thread, the first of the process, before `kill` returns. A job without a
         // shell that could continue it does not stop.
         let _ = kill(Pid::from_raw(0), Signal::SIGTSTP);
-        Self::for_screen()
+        // In the background, a change of the terminal would stop this process again.
+        while tcgetpgrp(io::stdin()).is_ok_and(|foreground| foreground != getpgrp()) {
+            if interrupt.was_caught() {
+                return Ok(None);
+            }
+            thread::sleep(IN_BACKGROUND);
+        }
+        Self::for_screen().map(Some)
     }
 }
 
@@ -189,6 +199,8 @@ impl Keyboard {
 /// How long to wait for the rest of an escape sequence. A terminal sends it in one piece, which a
 /// network may split.
 const SEQUENCE_MS: u8 = 50;
+/// How often a job in the background looks whether it has the terminal. No signal tells that.
+const IN_BACKGROUND: Duration = Duration::from_millis(100);
 
 #[cfg(test)]
 mod tests {

@@ -2,6 +2,8 @@
 //! and panels or a [`Sheet`] between them. Everything fits into 80 columns and 24 lines. On a
 //! smaller terminal, the less important parts are missing.
 
+use std::cell::Cell;
+
 use ratatui::buffer::Buffer;
 use ratatui::layout::Rect;
 use ratatui::text::Line;
@@ -30,8 +32,9 @@ pub(crate) struct View<'a> {
 pub(crate) struct Sheet {
     pub(crate) heading: String,
     pub(crate) lines: Vec<String>,
-    /// The number of lines above the first one that is shown.
-    pub(crate) scrolled: usize,
+    /// The number of lines above the first one that is shown. Drawing limits it, because only then
+    /// the size of the screen is known.
+    pub(crate) scrolled: Cell<usize>,
 }
 
 impl View<'_> {
@@ -89,7 +92,8 @@ impl Sheet {
             0 => self.heading.clone(),
             _ => format!("{} ({hidden} more lines)", self.heading),
         };
-        let lines = lines.into_iter().skip(self.scrolled.min(hidden)).map(Line::from);
+        self.scrolled.update(|scrolled| scrolled.min(hidden));
+        let lines = lines.into_iter().skip(self.scrolled.get()).map(Line::from);
         panel(&heading, &lines.collect::<Vec<_>>(), paint, area, buffer);
     }
 }

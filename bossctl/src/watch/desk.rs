@@ -193,7 +193,7 @@ impl Question {
             }
             (_, None) => {}
         }
-        Sheet { heading, lines, scrolled: 0 }
+        Sheet { heading, lines, ..Sheet::default() }
     }
 }
 
@@ -206,7 +206,7 @@ fn preview(socket: &Path, order: &PreviewOrder) -> Result<Preview, ClientError> 
 /// Says what was done, and how to undo it.
 fn told(done: Done) -> String {
     match done.undo {
-        Some(undo) => format!("{}; undo: {undo}", done.text),
+        Some(undo) => format!("{}; undo: {}", done.text, render::for_same_daemon(&undo)),
         None => done.text,
     }
 }

@@ -86,8 +86,8 @@ impl Live {
                 None => {}
                 Some(Key::Redraw) => canvas = Canvas::new()?,
                 Some(Key::Suspend) => {
-                    seat = seat.suspend()?;
-                    canvas = Canvas::new()?;
+                    let Some(again) = seat.suspend(interrupt)? else { break };
+                    (seat, canvas) = (again, Canvas::new()?);
                 }
                 Some(Key::End) => break,
                 Some(Key::Quit) if self.sheet().is_none() => break,
@@ -98,28 +98,28 @@ impl Live {
         Ok(())
     }
 
-    fn draw(&self, heard: &Heard, paint: Paint, canvas: &mut Canvas) -> Result<(), Broken> {
+    fn draw(&mut self, heard: &Heard, paint: Paint, canvas: &mut Canvas) -> Result<(), Broken> {
         let (chosen, filter, sheet) = (&self.chosen, &self.filter, self.sheet());
         let said = self.desk.said();
         let picture = Picture { now_s: now_s(), heard, chosen, filter, sheet, said };
-        canvas.draw(|buffer| view::draw(&picture, paint, buffer))
+        canvas.draw(|buffer| view::draw(&picture, paint, buffer))?;
+        self.scrolled = picture.sheet.map_or(0, |sheet| sheet.scrolled.get());
+        Ok(())
     }
 
     /// Returns what covers the panels: a question, or the help.
     fn sheet(&self) -> Option<Sheet> {
-        let help = || Sheet { heading: "keys".to_owned(), lines: keys::sentences(), scrolled: 0 };
+        let help =
+            || Sheet { heading: "keys".to_owned(), lines: keys::sentences(), ..Sheet::default() };
         let sheet = self.desk.sheet().or_else(|| self.help.then(help));
-        sheet.map(|sheet| Sheet { scrolled: self.scrolled, ..sheet })
+        sheet.map(|sheet| Sheet { scrolled: self.scrolled.into(), ..sheet })
     }
 
     /// Handles a key while a question or the help is shown.
     fn press_in_sheet(&mut self, key: Key, status: &Status) {
         match key {
             Key::Up => self.scrolled = self.scrolled.saturating_sub(1),
-            Key::Down => {
-                let lines = self.sheet().map_or(0, |sheet| sheet.lines.len());
-                self.scrolled = lines.min(self.scrolled + 1);
-            }
+            Key::Down => self.scrolled += 1,
             Key::Yes => self.desk.confirm(status),
             Key::No | Key::Quit | Key::Help => {
                 self.desk.close();

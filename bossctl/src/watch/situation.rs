@@ -14,6 +14,7 @@ pub(super) struct Situation {
 struct Fitness {
     name: String,
     connected: bool,
+    votes: bool,
     drained: bool,
     held_off: bool,
     hooks_ok: Option<bool>,
@@ -23,10 +24,12 @@ struct Fitness {
 impl Situation {
     pub(super) fn of(status: &Status) -> Self {
         let boss = status.boss.as_ref();
+        // Among hundreds of observers, something changes all the time.
+        let voters = status.members.iter().filter(|it| it.voter || it.returns_as.is_some());
         Self {
             boss: boss.map(|boss| (boss.node.clone(), boss.epoch, boss.phase)),
             paused: status.paused.is_some(),
-            members: status.members.iter().map(Fitness::of).collect(),
+            members: voters.map(Fitness::of).collect(),
         }
     }
 }
@@ -36,6 +39,7 @@ impl Fitness {
         Self {
             name: member.name.clone(),
             connected: member.connected,
+            votes: member.votes_now(),
             drained: member.drained.is_some(),
             held_off: member.held_off.is_some(),
             hooks_ok: member.hooks_ok,
@@ -58,6 +62,17 @@ mod tests {
         (status.members[0].rtt_us, status.members[0].last_seen_ms) = (Some(9_000), Some(1));
         assert_eq!(Situation::of(&status), before);
         status.members[0].connected = false;
+        assert_ne!(Situation::of(&status), before);
+    }
+
+    #[test]
+    fn an_observer_changes_nothing_and_a_lost_vote_does() {
+        let golden = include_str!("../../../control/tests/status.json");
+        let mut status: Status = serde_json::from_str(golden).expect("golden");
+        let before = Situation::of(&status);
+        status.members.push(Member { voter: false, returns_as: None, ..status.members[0].clone() });
+        assert_eq!(Situation::of(&status), before);
+        status.members[0].vote_lost = Some("it has another state directory".to_owned());
         assert_ne!(Situation::of(&status), before);
     }
 }

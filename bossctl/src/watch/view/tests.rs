@@ -94,15 +94,17 @@ fn a_question_is_shown_in_full_and_can_be_scrolled_on_a_small_screen() {
     let preview = crate::render::preview(&serde_json::from_str(preview).expect("golden"));
     let lines: Vec<String> = preview.lines().map(str::to_owned).collect();
     let heading = "refused, n goes back: bossctl switchover --to gamma".to_owned();
-    let sheet = Sheet { heading, lines, scrolled: 0 };
+    let sheet = Sheet { heading, lines, ..Sheet::default() };
     let asked = Picture { sheet: Some(sheet.clone()), ..picture(&heard) };
     golden("80x24-question.txt", &letters(&drawn(&asked, false, 80, 24)));
     let small = letters(&drawn(&asked, false, 19, 4));
     assert!(small.contains("order") && !small.contains("witness"), "{small}");
-    let sheet = Sheet { scrolled: 100, ..sheet };
+    let sheet = Sheet { scrolled: 100.into(), ..sheet };
     let scrolled = Picture { sheet: Some(sheet), ..picture(&heard) };
     let small = letters(&drawn(&scrolled, false, 19, 4));
     assert!(small.ends_with("witness\n"), "{small}");
+    let at = scrolled.sheet.expect("given").scrolled.get();
+    assert!(at < 100, "a key scrolls back at once");
 }
 
 #[test]
@@ -228,7 +230,7 @@ fn a_chosen_member_that_is_gone_is_replaced_by_the_first() {
 fn the_screen_can_be_drawn_in_every_size() {
     let heard = heard();
     let lines = keys::sentences();
-    let sheet = Sheet { heading: "keys".to_owned(), lines, scrolled: 3 };
+    let sheet = Sheet { heading: "keys".to_owned(), lines, scrolled: 3.into() };
     for sheet in [None, Some(sheet)] {
         let picture = Picture { sheet, ..picture(&heard) };
         for width in [1, 2, 5, 10, 19, 20, 21, 40, 79, 80, 119, 120, 121, 160] {

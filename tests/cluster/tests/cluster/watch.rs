@@ -172,6 +172,40 @@ fn watch_can_be_stopped_and_continued() {
 }
 
 #[test]
+fn watch_ends_if_it_is_killed_while_it_is_stopped() {
+    let Some(screen) = Screen::new("watch_ends_if_it_is_killed_while_it_is_stopped") else {
+        return;
+    };
+    let mut bed = Bed::start(&harness::plan(&["alpha"]));
+    bed.boss();
+    screen.run_script(&format!(
+        "set -m\nstty -g >before\n{}\nkill %1\nbg\nwait %1\necho \"ended with $?\"\n\
+         stty -g >after\nexec cat\n",
+        noted(&command(&bed, 0))
+    ));
+    screen.shows(&["latest changes"]);
+    screen.type_keys(&["C-z"]);
+    screen.ended_well("");
+}
+
+#[test]
+fn the_end_of_the_help_can_be_reached_on_a_narrow_screen() {
+    let Some(screen) = Screen::new("the_end_of_the_help_can_be_reached_on_a_narrow_screen") else {
+        return;
+    };
+    let mut bed = Bed::start(&harness::plan(&["alpha"]));
+    bed.boss();
+    screen.run(&command(&bed, 0));
+    screen.shows(&["latest changes"]);
+    screen.resize(40, 10);
+    screen.type_keys(&["?"]);
+    screen.type_keys(&["j"; 40]);
+    screen.shows(&["only from this one."]);
+    screen.type_keys(&["q", "q"]);
+    screen.ended_well("");
+}
+
+#[test]
 fn the_last_picture_stays_while_the_daemon_is_away() {
     let Some(screen) = Screen::new("the_last_picture_stays_while_the_daemon_is_away") else {
         return;
