@@ -12,7 +12,7 @@ use nix::time::{ClockId, clock_gettime};
 
 use super::connect;
 use super::status::understood;
-use super::wait::{AGAIN, may_pass};
+use super::wait::{AGAIN, Errors};
 use crate::args;
 use crate::exit::{Exit, Failure, answer};
 use crate::render::plain;
@@ -106,6 +106,7 @@ fn acts(status: &Status) -> bool {
 /// Waits until the condition is met, and prints the state that was reached.
 pub fn wait(socket: &Path, args: &args::Wait) -> Result<Exit, Failure> {
     let deadline = boot_time() + args.timeout;
+    let mut errors = Errors::default();
     loop {
         let left = deadline.saturating_sub(boot_time());
         let patience = left.clamp(LEAST_PATIENCE, PATIENCE);
@@ -122,7 +123,7 @@ pub fn wait(socket: &Path, args: &args::Wait) -> Result<Exit, Failure> {
                 return Ok(Exit::Done);
             }
             Ok(Err(what)) => Failure::WaitedInVain { waited: args.timeout, what },
-            Err(error) if !may_pass(&error) => return Err(error.into()),
+            Err(error) if !errors.may_pass(&error) => return Err(error.into()),
             Err(error) => error.into(),
         };
         let left = deadline.saturating_sub(boot_time());

@@ -39,15 +39,13 @@ pub(super) fn wait_for(socket: &Path, goal: &Goal, timeout: Duration) -> Result<
         lost: None,
         may_be_new: false,
     };
+    let mut errors = Errors::default();
     loop {
         // The daemon sends at least one status per second, so the deadline is checked in time.
         let client = Client::connect(socket, client::PATIENCE);
         match client.and_then(|client| client.watch(|status| watcher.look(status))) {
             Ok(end) => return end,
-            // A daemon that starts gives its socket to the group a moment after it has created it.
-            Err(error) if !may_pass(&error) && !matches!(error, ClientError::Denied { .. }) => {
-                return Err(error.into());
-            }
+            Err(error) if !errors.may_pass(&error) => return Err(error.into()),
             Err(_) if watcher.is_late() => {
                 let what = format!("bossd at {} does not answer", socket.display());
                 return Err(Failure::StillWaiting { waited: timeout, what });
@@ -58,15 +56,28 @@ pub(super) fn wait_for(socket: &Path, goal: &Goal, timeout: Duration) -> Result<
     }
 }
 
-/// Returns whether waiting can resolve an error.
-pub(super) fn may_pass(error: &ClientError) -> bool {
-    match error {
-        ClientError::NotThere { .. } | ClientError::Silent { .. } | ClientError::Closed { .. } => {
-            true
-        }
-        ClientError::Refused(refusal) => refusal.kind == RefusalKind::TryAgain,
-        ClientError::Denied { .. } | ClientError::TooOld | ClientError::NotUnderstood { .. } => {
-            false
+/// Judges the errors of one wait.
+#[derive(Default)]
+pub(super) struct Errors {
+    /// The latest one was a lack of rights.
+    was_denied: bool,
+}
+
+impl Errors {
+    /// Returns whether waiting can resolve this error.
+    pub(super) fn may_pass(&mut self, error: &ClientError) -> bool {
+        let was_denied = std::mem::take(&mut self.was_denied);
+        match error {
+            ClientError::NotThere { .. }
+            | ClientError::Silent { .. }
+            | ClientError::Closed { .. } => true,
+            ClientError::Refused(refusal) => refusal.kind == RefusalKind::TryAgain,
+            // A daemon that starts gives its socket to the group a moment after it has created it.
+            ClientError::Denied { .. } => {
+                self.was_denied = true;
+                !was_denied
+            }
+            ClientError::TooOld | ClientError::NotUnderstood { .. } => false,
         }
     }
 }
@@ -139,6 +150,15 @@ fn boot_time() -> Duration {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_lack_of_rights_ends_a_wait_only_if_it_lasts() {
+        let denied = ClientError::Denied { socket: "control.sock".into(), group: None };
+        let gone = ClientError::Closed { socket: "control.sock".into(), why: String::new() };
+        let mut errors = Errors::default();
+        let passes = [&denied, &gone, &denied, &denied].map(|error| errors.may_pass(error));
+        assert_eq!(passes, [true, true, true, false]);
+    }
 
     #[test]
     fn the_first_reason_is_given_if_the_cluster_is_unsafe() {

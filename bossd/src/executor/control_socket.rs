@@ -51,16 +51,15 @@ fn replace(path: &Path) -> Result<UnixListener, ExecutorError> {
         }
         _ => {}
     }
+    // This can take long, and the members of the group are refused while the socket lacks it.
+    let group = Uid::effective().is_root().then(|| Group::from_name(READERS).ok()?).flatten();
     // Other users cannot connect before the group is set.
     let before = nix::sys::stat::umask(nix::sys::stat::Mode::from_bits_truncate(0o177));
     let listener = UnixListener::bind(path);
     nix::sys::stat::umask(before);
     let listener = listener.map_err(file(path, help))?;
-    if Uid::effective().is_root() {
-        let group = Group::from_name(READERS).ok().flatten();
-        if let Some(group) = group {
-            chown(path, None, Some(Gid::as_raw(group.gid))).map_err(file(path, help))?;
-        }
+    if let Some(group) = group {
+        chown(path, None, Some(Gid::as_raw(group.gid))).map_err(file(path, help))?;
     }
     let mode = fs::Permissions::from_mode(0o660);
     fs::set_permissions(path, mode).map_err(file(path, help))?;
