@@ -14,6 +14,7 @@
 //! - [`schema`]: descriptions of these documents
 //! - [`task`]: the tasks of a node
 //! - [`token`], [`joining`]: how a new server joins
+//! - [`trust`]: which files bossd may run
 #![forbid(unsafe_code)]
 
 pub mod client;
@@ -36,4 +37,5 @@ pub mod report;
 pub mod schema;
 pub mod task;
 pub mod token;
+pub mod trust;
 pub mod varlink;

@@ -35,6 +35,12 @@ type Present<'a> = BTreeMap<&'a NodeId, &'a Member>;
 type Moves = Vec<(NodeId, RoleName)>;
 
 impl ClusterState {
+    /// Returns how long the leader waits for a silent member to give up its role (T in G6). The
+    /// wait is longer while members may still act under an earlier timing.
+    pub fn role_wait(&self) -> Span {
+        self.timing.role_wait().max(self.roles.patience)
+    }
+
     /// Returns whether any role is defined or given. If not, nodes and messages are as in a version
     /// without roles.
     pub(crate) fn has_roles(&self) -> bool {
@@ -253,11 +259,9 @@ impl Node {
         leader.progress.get(node)?.role.as_ref()
     }
 
-    /// Returns how long the leader waits for a silent member to give up its role (T in G6). The
-    /// wait is longer while members may still act under an earlier timing.
+    /// Returns T of G6 in the state of this node.
     pub(crate) fn role_wait(&self) -> Span {
-        let state = &self.hard.state;
-        state.timing.role_wait().max(state.roles.patience)
+        self.hard.state.role_wait()
     }
 }
 

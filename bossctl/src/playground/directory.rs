@@ -9,6 +9,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
+use control::trust::opening;
 use nix::unistd::{geteuid, mkdtemp};
 
 use super::{PlaygroundError, processes};
@@ -67,13 +68,7 @@ fn temporary_files() -> PathBuf {
 /// Returns an error if bossd would not trust hooks in a new directory.
 pub(super) fn check_trust() -> Result<(), PlaygroundError> {
     let Ok(place) = temporary_files().canonicalize() else { return Ok(()) };
-    let is_open = |path: &&Path| {
-        path.metadata().is_ok_and(|meta| {
-            let is_foreign = meta.uid() != 0 && meta.uid() != geteuid().as_raw();
-            let is_sticky = meta.mode() & 0o1000 != 0;
-            is_foreign || (meta.mode() & 0o022 != 0 && !is_sticky)
-        })
-    };
+    let is_open = |path: &&Path| path.metadata().is_ok_and(|meta| opening(&meta).is_some());
     let open = place.ancestors().find(is_open);
     open.map_or(Ok(()), |path| Err(PlaygroundError::Untrusted { path: path.to_owned() }))
 }

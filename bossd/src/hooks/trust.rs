@@ -7,6 +7,8 @@ use std::ffi::OsString;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Component, Path, PathBuf};
 
+use control::trust::{Opening, opening, others_may_write};
+
 use super::startable::Unstartable;
 use crate::account::{Account, NoAccount};
 
@@ -43,10 +45,7 @@ pub enum Distrust {
 }
 
 /// Checks that only root, and the user that bossd runs as, could have changed what is behind
-/// `path`.
-///
-/// Directories that everyone may write are accepted if they are sticky, as /tmp is. There only the
-/// owner of an entry can replace it, and the owner of each entry is checked as well.
+/// `path`. [`opening`] is the rule for each entry on the way.
 pub fn check(path: &Path) -> Result<(), Distrust> {
     let unseen = |at: &Path, error: std::io::Error| Distrust::Unseen {
         path: at.to_owned(),
@@ -106,20 +105,19 @@ fn names(path: &Path) -> VecDeque<OsString> {
 }
 
 fn check_entry(path: &Path, meta: &std::fs::Metadata) -> Result<(), Distrust> {
-    // A system call, which the files of root do not need.
-    let own = || nix::unistd::geteuid().as_raw();
-    if meta.uid() != 0 && meta.uid() != own() {
-        let path = path.to_owned();
-        return Err(Distrust::Owner { path, owner: meta.uid(), wanted: own() });
+    match opening(meta) {
+        None => Ok(()),
+        Some(Opening::Writable) => check_mode(path, meta),
+        Some(Opening::Owner) => {
+            let wanted = nix::unistd::geteuid().as_raw();
+            Err(Distrust::Owner { path: path.to_owned(), owner: meta.uid(), wanted })
+        }
     }
-    // The mode of a link means nothing: a link cannot be written, only replaced.
-    let sticky_directory = meta.is_dir() && meta.mode() & STICKY != 0;
-    if meta.is_symlink() || sticky_directory { Ok(()) } else { check_mode(path, meta) }
 }
 
 /// Checks that only the owner may write to this file or directory.
 pub(crate) fn check_mode(path: &Path, meta: &std::fs::Metadata) -> Result<(), Distrust> {
-    if meta.mode() & WRITABLE_BY_OTHERS == 0 {
+    if !others_may_write(meta) {
         return Ok(());
     }
     Err(Distrust::Writable { path: path.to_owned(), mode: meta.mode() & 0o7777 })
@@ -127,8 +125,6 @@ pub(crate) fn check_mode(path: &Path, meta: &std::fs::Metadata) -> Result<(), Di
 
 /// The kernel follows no more than this.
 const MAX_LINKS: usize = 40;
-const STICKY: u32 = 0o1000;
-const WRITABLE_BY_OTHERS: u32 = 0o022;
 
 #[cfg(test)]
 mod tests {

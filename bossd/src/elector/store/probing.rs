@@ -2,14 +2,12 @@
 //! while this server may not write the record, or that is unclear.
 
 use ::store::probe::ProbeResult;
-use election::{Moment, Span};
+use election::Moment;
 
-use super::trial::{FIRST_PAUSE, LONGEST_PAUSE};
+use super::trial::{BETWEEN_WRITES, FIRST_PAUSE, LONGEST_PAUSE};
 
 /// Fewer probes in a row without a clear answer say little.
 const TRIES: u32 = 3;
-/// Some stores take one write of an object in a second.
-const AFTER_WRITE: Span = Span::from_secs(1);
 
 #[derive(Default)]
 pub(super) struct Probing {
@@ -25,7 +23,7 @@ pub(super) struct Probing {
 impl Probing {
     /// The object beside the record exists, and this server may write it. It has just done so.
     pub(super) fn ask(&mut self, now: Moment) {
-        self.due = Some(now.plus(AFTER_WRITE));
+        self.due = Some(now.plus(BETWEEN_WRITES));
     }
 
     /// Begins a probe if one is due. It waits until the cluster `is_whole`, because it could delay a write that a
@@ -80,6 +78,8 @@ impl Probing {
 
 #[cfg(test)]
 mod tests {
+    use election::Span;
+
     use super::*;
 
     fn at(seconds: u64) -> Moment {

@@ -23,7 +23,7 @@ const AFTER_FAILED_WRITE: Span = Span::from_secs(30);
 /// The checks of a reload have four seconds.
 pub(super) const FOR_NEW_FILES: Duration = Duration::from_secs(3);
 /// Some stores take one write of an object in a second.
-const BETWEEN_PROBES: Duration = Duration::from_secs(1);
+pub(super) const BETWEEN_WRITES: Span = Span::from_secs(1);
 const NOT_READ_BACK: &str = "the store confirms it, but a read still shows the former content. Is there a \
     cache or a copy in between? Use the address of the store itself";
 
@@ -104,7 +104,7 @@ async fn probe_until<S: Store>(object: &S, record: &S, end: Instant) -> Result<(
                 ProbeResult::Unclear(why) => so_far = Err(format!("{why}: try again")),
                 ProbeResult::NotBeside => {}
             }
-            sleep(BETWEEN_PROBES).await;
+            sleep(Duration::from_nanos(BETWEEN_WRITES.as_nanos())).await;
         }
     };
     timeout_at(end, probes).await.unwrap_or(so_far)

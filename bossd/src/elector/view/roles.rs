@@ -109,8 +109,7 @@ impl IdleLeader {
 
     /// G6: returns whether the roles of all members have ended, although the state still has them.
     pub(super) fn have_roles_ended(self, now: Moment, state: &ClusterState) -> bool {
-        let wait = state.timing.role_wait().max(state.roles.patience);
-        self.0.is_some_and(|(_, since)| since.plus(wait).over_when_both(now))
+        self.0.is_some_and(|(_, since)| since.plus(state.role_wait()).over_when_both(now))
     }
 }
 
