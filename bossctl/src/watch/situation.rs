@@ -14,7 +14,7 @@ pub(super) struct Situation {
 struct Fitness {
     name: String,
     connected: bool,
-    votes: bool,
+    vote_lost: Option<String>,
     drained: bool,
     held_off: bool,
     hooks_ok: Option<bool>,
@@ -39,7 +39,7 @@ impl Fitness {
         Self {
             name: member.name.clone(),
             connected: member.connected,
-            votes: member.votes_now(),
+            vote_lost: member.vote_lost.clone(),
             drained: member.drained.is_some(),
             held_off: member.held_off.is_some(),
             hooks_ok: member.hooks_ok,
