@@ -128,7 +128,8 @@ fn boss(status: &Status) -> String {
         let reported = status.reported_boss.as_ref();
         let reported =
             reported.map(|it| format!("{}, epoch {}, as {} reports", it.node, it.epoch, it.by));
-        return reported.unwrap_or_else(|| "none".to_owned());
+        let hidden = || status.hidden_boss().map(|it| format!("none known, but {it} may be it"));
+        return reported.or_else(hidden).unwrap_or_else(|| "none".to_owned());
     };
     let since = since_ms.map_or_default(|since| format!(", for {}", duration(since)));
     match phase {

@@ -234,6 +234,14 @@ impl Status {
         self.members.iter().find(|member| member.name == name)
     }
 
+    /// Returns the server that the node that answers does not reach, and that may be the boss by its promise
+    /// in a store.
+    pub fn hidden_boss(&self) -> Option<&str> {
+        let promise = self.members.iter().find_map(|it| it.store.as_ref()?.promise.as_ref())?;
+        let is_hidden = |it: &&Member| promise.left_ms > 0 && !it.connected && it.name != self.node;
+        self.member(&promise.to).filter(is_hidden).map(|member| member.name.as_str())
+    }
+
     /// Returns whether the node that answers reads the record in a store, if there is one. The others
     /// only hear whether it has a vote.
     pub fn reads_store(&self) -> bool {

@@ -159,7 +159,11 @@ fn boss(status: &Status, since: Option<&str>) -> String {
     if let Some(boss) = &status.reported_boss {
         return format!("boss {}, as {} reports", boss.node, boss.by);
     }
-    let Some(Boss { node, epoch, phase, .. }) = &status.boss else { return "no boss".to_owned() };
+    let Some(Boss { node, epoch, phase, .. }) = &status.boss else {
+        return status
+            .hidden_boss()
+            .map_or_else(|| "no boss".to_owned(), |it| format!("{it} may be boss"));
+    };
     if *phase != Phase::Boss {
         return format!("{node} is {}, epoch {epoch}", phase_name(*phase));
     }

@@ -100,6 +100,9 @@ impl ExplainedNode<'_> {
                 format!("{name} is not the boss: {} is, epoch {}", boss.node, boss.epoch)
             }
             None if self.leads() => format!("{name} leads but is not the boss: there is no boss"),
+            None if self.status.hidden_boss() == Some(name) => {
+                format!("{name} may be the boss: it has a promise in the store; ask it")
+            }
             None => format!("{name} is not the boss: no boss is known"),
         }
     }

@@ -139,6 +139,8 @@ fn the_boss_stays_if_the_link_between_two_servers_is_cut() {
         let reasons = &seen[other].status()?.posture.reasons;
         reasons.iter().any(|reason| reason.contains("has a promise in tie")).then_some(())
     });
+    let hint = format!("none known, but {} may be it", boss.name);
+    until(&hint, || ctl(&bed, other, &["status"]).1.contains(&hint).then_some(()));
     until("the other server shows that the record is in use", || {
         let (_, said) = ctl(&bed, other, &["status"]);
         said.lines().any(|line| line.contains(TIE) && line.contains("in use")).then_some(())

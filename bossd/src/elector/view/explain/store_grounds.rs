@@ -189,6 +189,18 @@ mod tests {
     }
 
     #[test]
+    fn a_server_with_a_promise_is_not_said_to_be_no_boss() {
+        let mut picture = beta_follows_alpha();
+        let status = picture.status_mut();
+        (status.boss, status.members[0].connected) = (None, false);
+        let promise = Some(StorePromise { to: "alpha".to_owned(), renewed_ms: 1, left_ms: 7 });
+        status.members[2].store = Some(StoreStatus { promise, ..StoreStatus::default() });
+        picture.snapshot.leader = None;
+        let found = explain(&picture, Moment::default(), "alpha").expect("a member");
+        assert!(found.verdict.starts_with("alpha may be the boss"), "{found:?}");
+    }
+
+    #[test]
     fn a_node_that_gives_way_says_for_how_long() {
         let mut picture = beta_follows_alpha();
         picture.status_mut().members[2].store = Some(StoreStatus::default());

@@ -150,9 +150,8 @@ pub(super) fn slow(status: &Status) -> Option<(Level, String)> {
 /// Returns that a server which this node does not see may be the boss by its promise in the store.
 pub(super) fn hidden_boss(status: &Status) -> Option<String> {
     let (member, store) = of(status)?;
-    let promise = store.promise.as_ref().filter(|promise| promise.left_ms > 0)?;
-    let (to, tie, node) = (&promise.to, &member.name, &status.node);
-    let is_hidden = status.member(to).is_some_and(|it| !it.connected && it.name != *node);
+    let (to, promise) = status.hidden_boss().zip(store.promise.as_ref())?;
+    let (tie, node) = (&member.name, &status.node);
     let whole = Span::from_millis(promise.renewed_ms.saturating_add(promise.left_ms));
     let is_out = !member.votes_now() || !successors_of(status, to).any(|it| it.name == *node);
     let then = if is_out || status.paused.is_some() {
@@ -160,11 +159,9 @@ pub(super) fn hidden_boss(status: &Status) -> Option<String> {
     } else {
         format!("{node} can take over {whole} after {to} has renewed it for the last time")
     };
-    is_hidden.then(|| {
-        format!(
-            "{node} cannot reach {to}, which has a promise in {tie} and may be the boss: {then}"
-        )
-    })
+    Some(format!(
+        "{node} cannot reach {to}, which has a promise in {tie} and may be the boss: {then}"
+    ))
 }
 
 /// Returns the other server with a vote, if it is connected.
