@@ -125,6 +125,8 @@ pub enum CommandError {
     Alive(String),
     /// V7: no node waits for a member that has never joined.
     NeverJoined(NodeId),
+    /// V7 does not apply to a record in a store.
+    NoHost(NodeId),
     /// Too many commands are waiting, or the node stopped leading before it was done.
     TryAgain(&'static str),
 }
@@ -166,6 +168,9 @@ impl fmt::Display for CommandError {
             ),
             Self::NeverJoined(node) => {
                 write!(f, "{node} has never joined the cluster: no node waits for it")
+            }
+            Self::NoHost(node) => {
+                write!(f, "{node} is a record in a store: it has no host, and no node waits for it")
             }
             Self::TryAgain(why) => write!(f, "{why}; try again"),
         }

@@ -29,8 +29,8 @@ impl Snapshot {
         let is_store = self.state.members.store().is_some_and(|(name, _)| name == node);
         if peer.connected && is_store {
             return Some(format!(
-                "the record in {node} can be read: a server with the old list could become boss by \
-                 it. Delete it first, and wait five seconds"
+                "the record in {node} can be read: another server may be the boss by it, or become it. \
+                 Only if all other servers are off for good, delete the record, and wait five seconds"
             ));
         }
         if peer.connected {
@@ -86,8 +86,7 @@ impl Node {
     pub(crate) fn confirm(&mut self, now: Moment, node: &NodeId) -> Result<(), CommandError> {
         let member = self.require_member(node)?;
         if member.address.is_store() {
-            // It has no host, and V7 does not apply to it.
-            return Err(CommandError::NeverJoined(node.clone()));
+            return Err(CommandError::NoHost(node.clone()));
         }
         let incarnation = member.incarnation;
         if let Some(why) = self.objection(now, node) {

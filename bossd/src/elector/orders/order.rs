@@ -333,7 +333,8 @@ pub(super) fn refusal(error: &CommandError) -> Refusal {
         | CommandError::Unsound(_)
         | CommandError::MembersStay(_)
         | CommandError::Alive(_)
-        | CommandError::NeverJoined(_) => RefusalKind::Refused,
+        | CommandError::NeverJoined(_)
+        | CommandError::NoHost(_) => RefusalKind::Refused,
         CommandError::NoBoss => RefusalKind::NotBoss,
         CommandError::TryAgain(_) => RefusalKind::TryAgain,
     };

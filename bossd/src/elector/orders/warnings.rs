@@ -111,13 +111,21 @@ impl MemberWarnings {
                 RefusalKind::Refused,
                 "the record in the store can be read: another server may be the boss by it, or become \
                  it. `bossctl status` says why this one cannot. Only if all other servers are off for \
-                 good, delete the record, and wait five seconds",
+                 good, delete the record, and repeat this command",
             )),
+            Rival::Deleted(left) => {
+                let text = format!(
+                    "the record in the store is gone, but another server could still be the boss by it: \
+                     nothing was done, try again in {} s",
+                    left.as_millis().div_ceil(1_000)
+                );
+                Some(Refusal::new(RefusalKind::TryAgain, text))
+            }
             Rival::Unusable(why) => {
                 let text = format!(
                     "this cluster may have gone on without this server, and have a boss: the store has \
                      a record that this server cannot use ({why}). Only if all other servers are off for \
-                     good, delete the record, and wait five seconds. If the store is lost too, restart \
+                     good, delete the record, and repeat this command. If the store is lost too, restart \
                      bossd here"
                 );
                 Some(Refusal::new(RefusalKind::Refused, text))

@@ -256,7 +256,9 @@ impl StoreMember {
                     // The proxy of a former voter reads no more, so the node would count on its last read.
                     seat.restart_proxy(node);
                 }
-                return Some((*request, seat.rival.after(clock::now(), reads)));
+                let (now, promise) = (clock::now(), node.state().timing.record_promise());
+                let rival = seat.rival.after(now, reads);
+                return Some((*request, seat.rival.deleted(now, promise).unwrap_or(rival)));
             }
             (FromStore::Rival(request, _), None) => {
                 let text = "the members have just changed: nothing was done, try again";

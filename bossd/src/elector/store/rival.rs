@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use election::{Moment, StoreAnswer};
+use election::{Moment, Span, StoreAnswer};
 use tokio::time::{Instant, sleep, timeout};
 use tracing::info;
 
@@ -28,6 +28,8 @@ pub(in crate::elector) enum Rival {
     Readable,
     /// Why this server cannot use the record.
     Unusable(String),
+    /// It is gone, but a promise in it may last for this time.
+    Deleted(Span),
 }
 
 impl Rival {
@@ -60,6 +62,8 @@ pub(super) struct LastRival {
     seen: Moment,
     /// The id of the proxy's last request, and when it was sent.
     asked: Option<(u64, Moment)>,
+    /// Since when the answers have shown that there is no record.
+    gone_since: Option<Moment>,
 }
 
 impl LastRival {
@@ -85,6 +89,13 @@ impl LastRival {
         self.rival.clone()
     }
 
+    /// Returns why a record that is gone still counts. A boss notices the deletion only when it renews its
+    /// `promise`, and not at all if it has lost the store.
+    pub(super) fn deleted(&self, now: Moment, promise: Span) -> Option<Rival> {
+        let left = self.gone_since?.plus(promise).left_until_both(now);
+        (left > Span::ZERO).then_some(Rival::Deleted(left))
+    }
+
     fn is_before(&self, request: Moment, now: Moment) -> bool {
         self.seen.elapsed(now) > request.elapsed(now)
     }
@@ -96,6 +107,7 @@ impl LastRival {
         if is_newer || self.rival == Rival::None || matches!(shown, Rival::Unusable(_)) {
             self.rival = shown;
         }
+        self.gone_since = (self.rival == Rival::None).then(|| self.gone_since.unwrap_or(now));
     }
 }
 
@@ -148,7 +160,7 @@ mod tests {
     const SHORT: Duration = Duration::from_millis(1);
 
     fn second(number: u64) -> Moment {
-        Moment::default().plus(election::Span::from_secs(number))
+        Moment::default().plus(Span::from_secs(number))
     }
 
     fn unusable() -> Rival {
@@ -213,6 +225,22 @@ mod tests {
             let reads = RivalReads { began: second(10), shown };
             assert_eq!(last.after(second(18), reads), wanted, "{at}");
         }
+    }
+
+    #[test]
+    fn a_deleted_record_counts_for_a_promise_from_the_first_answer_without_it() {
+        let mut last = LastRival::default();
+        let mut left_after = |at, shown| {
+            last.after(second(at), RivalReads { began: second(at - 1), shown });
+            last.deleted(second(at), Span::from_secs(10))
+        };
+        let left = |seconds| Some(Rival::Deleted(Span::from_secs(seconds)));
+        assert_eq!(left_after(2, None), None, "the store is lost");
+        assert_eq!(left_after(4, Some(Rival::None)), left(10));
+        assert_eq!(left_after(6, Some(Rival::Readable)), None);
+        assert_eq!(left_after(8, Some(Rival::None)), left(10));
+        assert_eq!(left_after(12, None), left(6));
+        assert_eq!(left_after(18, Some(Rival::None)), None);
     }
 
     #[test]

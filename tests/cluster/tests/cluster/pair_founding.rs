@@ -2,11 +2,12 @@
 
 use std::fs;
 
+use control::model::Phase;
 use harness::store::{Mood, StoreServer};
 use harness::{Bed, until};
 
 use crate::hooks_under_fire::ctl;
-use crate::pair::{promises, ready, start, with_observer, with_reader_keys};
+use crate::pair::{promises, ready, start, start_with, two, with_observer, with_reader_keys};
 use crate::reloading::reload;
 use crate::steps::all_say;
 
@@ -46,6 +47,26 @@ fn an_observer_founds_no_cluster_beside_the_record() {
     ready(&mut bed);
     bed.set_isolated(2, true);
     founds_only_without_the_record(&store, &mut bed, 2);
+}
+
+/// M7: the operator is wrong about the other server, which notices the deletion only at its next renewal.
+#[test]
+fn no_cluster_is_founded_while_the_promise_of_a_deleted_record_may_last() {
+    let mut plan = two();
+    plan.timing += "\nlease = \"4s\"";
+    let (store, mut bed, boss) = start_with(plan);
+    let other = 1 - boss.index;
+    bed.set_isolated(other, true);
+    promises(&store, 2);
+    until("a new cluster", || {
+        // The last write may still be under way.
+        store.delete("web");
+        let (code, _) = ctl(&bed, other, &["force-new-cluster", "--confirm", "test"]);
+        (code == Some(0)).then_some(())
+    });
+    assert_eq!(bed.status_of(boss.index).this.phase, Phase::Idle, "the boss has not let go");
+    let next = bed.until("the founder as boss", harness::acting);
+    bed.judge(Some(&next));
 }
 
 /// Its election does not read the record any more.
