@@ -122,7 +122,8 @@ impl Node {
             let mut others = state.members.iter().filter(|(name, _)| *name != me);
             let alive = others.find_map(|(name, it)| Some((it, snapshot.sign_of_life(name)?)));
             if let Some((other, why)) = alive {
-                let remedy = "Bring the others back if you can, otherwise stop bossd there first";
+                let remedy = "Bring the others back if you can. Otherwise switch off all other servers \
+                              first, also those that this one does not reach";
                 // The reason about a record has its own remedy.
                 return refused(if other.address.is_store() {
                     why

@@ -85,8 +85,8 @@ pub(super) fn advice(status: &Status) -> Option<String> {
         ));
     }
     Some(format!(
-        "bring back {some}{names}. Only if that is impossible for good, `bossctl force-new-cluster` \
-         on a voter makes that server go on without them"
+        "bring back {some}{names}. Only if that is impossible for good, switch off all other servers: \
+         `bossctl force-new-cluster` then makes one voter go on alone"
     ))
 }
 

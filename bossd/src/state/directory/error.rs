@@ -23,7 +23,8 @@ pub enum StateDirError {
     #[error(
         "{path}: another bossd uses this state directory (pid {pid}). Two instances need two \
          directories ([node] state-directory). If it is an elector that outlived its executor, run \
-         `bossd --clean-up` first; when that does not end it, kill -9 {pid}"
+         `bossd --clean-up`. If that fails, end the job yourself and run `bossd --clean-up --by-hand`. \
+         Kill the process only after one of them has succeeded: it keeps other servers from becoming boss"
     )]
     InUse {
         path: PathBuf,
@@ -34,7 +35,7 @@ pub enum StateDirError {
     #[error(
         "{path}: {error}. This node does not vote, because it may have made promises that it \
          cannot read. {PREVIOUS} in the same directory, if it exists, may lack a vote and is not \
-         used. Restore the file if you can. Otherwise move the whole directory away: {}",
+         used. {PUT_BACK}. Otherwise move the whole directory away: {}",
         VOTE_BACK
     )]
     Unusable { path: PathBuf, error: StateFileError },
@@ -52,7 +53,7 @@ pub enum StateDirError {
     #[error(
         "{path} is missing, but {PREVIOUS} in the same directory exists: the file was removed, or \
          a restore was incomplete. The previous generation may lack a vote, so it is not used. \
-         Restore the file if you can. Otherwise move the whole directory away: {}",
+         {PUT_BACK}. Otherwise move the whole directory away: {}",
         VOTE_BACK
     )]
     Missing { path: PathBuf },
@@ -60,7 +61,7 @@ pub enum StateDirError {
     #[error(
         "{path}: has generation {found}, but {PREVIOUS} in the same directory has generation \
          {previous}: the file was replaced by an older one, from a backup or from {PREVIOUS}. It \
-         may lack a vote, so it is not used. Restore the file if you can. Otherwise move the whole \
+         may lack a vote, so it is not used. {PUT_BACK}. Otherwise move the whole \
          directory away: {}",
         VOTE_BACK
     )]
@@ -81,7 +82,7 @@ pub enum StateDirError {
     #[error(
         "{path} has lost its state: it was removed while bossd was running, or an empty disk was \
          mounted over it. This node does not vote, because it may have made promises that are \
-         lost. Restore the directory if you can. Otherwise start bossd again: {}",
+         lost. {PUT_BACK}. Otherwise start bossd again: {}",
         VOTE_BACK
     )]
     Vanished { path: PathBuf },
@@ -90,7 +91,8 @@ pub enum StateDirError {
         "{path}: belongs to {found}, but this node is {wanted}. Use another state directory \
          ([node] state-directory), or restore the right certificates and node name. If the \
          authority was replaced, put the old and the new one into ca.crt. If the old one is lost, or \
-         this server has a new name on purpose, move the directory away"
+         this server has a new name on purpose, move the directory away. With another authority or \
+         cluster name, that starts a new cluster: first stop bossd on all servers of the old one"
     )]
     Foreign {
         path: PathBuf,
@@ -101,6 +103,8 @@ pub enum StateDirError {
     },
 }
 
+/// A backup may lack a vote, or the members that were added since.
+const PUT_BACK: &str = "Put the original back if you still have it, but never a backup";
 /// What happens without the old state (M5).
 const VOTE_BACK: &str = "the node then starts with an empty one, and the other members give it its \
                          vote back when they have a quorum";

@@ -92,7 +92,7 @@ fn told(said: &str) -> String {
 
 /// Masks ports, process ids, checksums and cluster ids, which differ in each run.
 fn masked(line: &str) -> String {
-    const BEFORE: [&str; 3] = ["127.0.0.1:", "pid ", "kill -9 "];
+    const BEFORE: [&str; 2] = ["127.0.0.1:", "pid "];
     let mut text = String::new();
     let mut rest = line;
     while let Some(at) = BEFORE.iter().filter_map(|it| Some(rest.find(it)? + it.len())).min() {

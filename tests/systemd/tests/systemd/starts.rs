@@ -134,7 +134,10 @@ fn an_older_version_refuses_the_state_of_a_newer_one_once_and_says_what_to_insta
     {
         assert!(journal.contains(part), "no {part} in:\n{journal}");
     }
-    assert!(!journal.contains("Restore the file"), "nothing is wrong with the file: {journal}");
+    assert!(
+        !journal.contains("Put the original back"),
+        "nothing is wrong with the file: {journal}"
+    );
     assert_eq!(machine.property("bossd.service", "ExecMainStatus"), "65");
     assert_eq!(machine.property("bossd.service", "ActiveState"), "failed");
     assert_eq!(machine.property("bossd.service", "NRestarts"), "0");
