@@ -367,6 +367,19 @@ fn no_script_takes_a_server_for_the_boss_after_the_death_of_its_executor() {
     assert_ne!(ctl(&bed, index, &["wait", "--for", "boss", "--timeout", "0s"]).0, Some(0));
 }
 
+/// The error of a start beside that elector gives this advice.
+#[test]
+fn a_declaration_ends_an_elector_that_keeps_the_lease_without_its_executor() {
+    let mut bed = Bed::start(&jobs());
+    let boss = bed.boss();
+    does(&bed, boss.index, "demote", "echo x >>\"$d/tries\"; exit 1\n");
+    kill(bed.node(boss.index).executor().expect("it runs"), Signal::SIGKILL).expect("killed");
+    until("a demote", || wrote(&bed, boss.index, "tries").pop());
+    until("the declaration", || (by_hand(&bed, boss.index).0 == Some(0)).then_some(()));
+    bed.boss_after(&boss);
+    bed.gone(boss.index);
+}
+
 #[test]
 fn a_server_whose_demote_has_failed_is_removed_only_when_its_job_has_ended() {
     let mut bed = Bed::prepare(&jobs());
