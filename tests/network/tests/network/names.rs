@@ -148,6 +148,15 @@ fn a_member_with_both_versions_of_ip_waits_for_the_one_that_the_others_use() {
 
 #[test]
 fn members_with_only_ipv6_connect_if_they_start_before_their_name_server() {
+    start_before_the_names(line_of_ipv6);
+}
+
+#[test]
+fn members_with_only_ipv4_connect_if_they_start_before_their_name_server() {
+    start_before_the_names(true_line);
+}
+
+fn start_before_the_names(line: fn(usize) -> String) {
     let own = |host, member| if host == member { debian_line(host, member) } else { String::new() };
     let Some((mut site, files)) = by_names(own) else { return };
     for host in 0..3 {
@@ -158,7 +167,7 @@ fn members_with_only_ipv6_connect_if_they_start_before_their_name_server() {
         site.logged(host, "listening on all addresses");
     }
     for host in 0..3 {
-        let others = (0..3).filter(|member| *member != host).map(line_of_ipv6);
+        let others = (0..3).filter(|member| *member != host).map(line);
         let lines: Vec<_> = others.chain([debian_line(host, host)]).collect();
         files.set(host, &lines.join("\n")).expect("our own hosts");
     }
