@@ -141,6 +141,8 @@ fn the_boss_stays_if_the_link_between_two_servers_is_cut() {
     });
     let hint = format!("none known, but {} may be it", boss.name);
     until(&hint, || ctl(&bed, other, &["status"]).1.contains(&hint).then_some(()));
+    let hint = format!("{} may be the boss: it has a promise", boss.name);
+    until(&hint, || ctl(&bed, other, &["explain", &boss.name]).1.contains(&hint).then_some(()));
     until("the other server shows that the record is in use", || {
         let (_, said) = ctl(&bed, other, &["status"]);
         said.lines().any(|line| line.contains(TIE) && line.contains("in use")).then_some(())

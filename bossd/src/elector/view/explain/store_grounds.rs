@@ -193,6 +193,7 @@ mod tests {
         let mut picture = beta_follows_alpha();
         let status = picture.status_mut();
         (status.boss, status.members[0].connected) = (None, false);
+        status.members[0].leader = false;
         let promise = Some(StorePromise { to: "alpha".to_owned(), renewed_ms: 1, left_ms: 7 });
         status.members[2].store = Some(StoreStatus { promise, ..StoreStatus::default() });
         picture.snapshot.leader = None;
