@@ -86,11 +86,11 @@ impl PresenceReport {
         extensions.extend(is_unsafe.map(|is_unsafe| (IS_UNSAFE, to_bytes(&is_unsafe))));
         extensions.extend(self.youngest.as_ref().map(|it| (YOUNGEST, to_bytes(it))));
         // The receiver would cut the leader off for a longer text, again after each connection.
-        let mut changes = self.changes.clone();
-        for RecordedChange { text, .. } in &mut changes {
+        let mut sent = self.clone();
+        for RecordedChange { text, .. } in &mut sent.changes {
             text.truncate(text.floor_char_boundary(LONGEST_TEXT));
         }
-        encode(&Self { absent: self.absent.clone(), changes, ..Self::default() }, &extensions)
+        encode(&sent, &extensions)
     }
 
     /// Returns the same report for a receiver that gets it so much later.
