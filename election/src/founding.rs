@@ -1,7 +1,7 @@
 //! M7: an operator founds the cluster anew on one node, because a majority of the votes is lost for
 //! good. That node is the only member afterwards. The others are told like removed ones (M6).
 //!
-//! M8: nodes that have lost their cluster state do not found another cluster beside the old one.
+//! M8: nodes whose cluster state is lost or from a backup do not run another cluster beside the old one.
 
 use std::sync::Arc;
 
@@ -19,17 +19,33 @@ use crate::ready::Effect;
 /// many are not plausible, even if the wall clock is wrong.
 const UNSEEN: u64 = 100_000;
 
+/// M8: what a node knows of its cluster from outside of its state directory.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, Debug, Default)]
+pub(crate) struct Doubts {
+    /// The cluster may have started, although this node has no cluster state.
+    may_have_started: bool,
+    /// Later voters have replaced those in its cluster state.
+    is_outdated: bool,
+}
+
 impl Node {
     /// M8: sets whether this node may help to found a cluster. That matters only while it has no
     /// cluster state. Call this with `false` after the start of a node that knows that its cluster has
     /// started.
     pub fn set_founds(&mut self, founds: bool) {
-        self.founds = founds;
+        self.doubts.may_have_started = !founds;
     }
 
-    /// M8: returns whether this node neither campaigns nor votes for a node without a cluster state.
+    /// M8: sets whether this node knows of later voters, beside which those in its cluster state could
+    /// elect a boss. Call this after the start, and whenever the cluster state has changed.
+    pub fn set_outdated(&mut self, is_outdated: bool) {
+        self.doubts.is_outdated = is_outdated;
+    }
+
+    /// M8: returns whether this node does not campaign, and votes only for a newer cluster state.
     pub(crate) fn holds_back(&self) -> bool {
-        !self.founds && self.hard.state.is_unborn() && !self.sabotage.is(Mutant::M8FoundsAnother)
+        let has_lost_state = self.doubts.may_have_started && self.hard.state.is_unborn();
+        (has_lost_state || self.doubts.is_outdated) && !self.sabotage.is(Mutant::M8FoundsAnother)
     }
 
     /// M7: replaces the cluster state by one in which this node is the only member. Its term is at
@@ -101,6 +117,11 @@ impl Node {
                 "{me} has no state of a cluster that has started, so there is nothing to go on with"
             );
             return refused(why);
+        }
+        if self.doubts.is_outdated {
+            return refused(format!(
+                "the state directory of {me} is out of date: `bossctl status` there says what to do first"
+            ));
         }
         let Some(member) = state.members.find(me) else {
             return refused(format!("{me} is not a member of the cluster any more"));
@@ -261,5 +282,19 @@ mod tests {
         assert_eq!(standing_later(&mut node), Standing::Follower);
         node.set_founds(true);
         assert_ne!(standing_later(&mut node), Standing::Follower);
+    }
+
+    #[test]
+    fn a_node_with_an_outdated_state_does_not_campaign_even_as_the_only_voter() {
+        let version = Version { term: Term(3), index: 5 };
+        let state = ClusterState { version, claim: Claim::None, ..unborn(&["alpha"]) };
+        for is_outdated in [true, false] {
+            let mut node = start(Moment::default(), state.clone());
+            node.set_outdated(is_outdated);
+            node.handle_timeout(Moment::default().plus(Span::from_secs(10)));
+            assert_eq!(node.standing() == Standing::Follower, is_outdated);
+            let anew = node.may_found_anew(Moment::default()).expect_err("it is alone");
+            assert_eq!(anew.to_string().contains("out of date"), is_outdated, "{anew}");
+        }
     }
 }

@@ -87,7 +87,7 @@ impl Node {
             full_disks: _,
             leaving: _,
             left: _,
-            founds: _,
+            doubts: _,
             listed: _,
             retry_write_at,
             writes: WriteTimes { began, last_took: _ },

@@ -8,6 +8,7 @@ use crate::boss::Phase;
 use crate::candidate::{Candidate, PreCandidate};
 use crate::executor_reports::ExecutorView;
 use crate::follower::{Campaign, LeaderPhase};
+use crate::founding::Doubts;
 use crate::handover::Trial;
 use crate::hard_state::HardState;
 use crate::hearing::Listed;
@@ -71,10 +72,10 @@ pub(crate) struct Peer {
 /// # Methods
 ///
 /// * [`Node::start`] creates a node from the content of its state directory.
-/// * Five methods configure it: [`Node::take_roles`] lets it have a role,
+/// * Six methods configure it: [`Node::take_roles`] lets it have a role,
 ///   [`Node::wait_for_others`] delays its first campaign, [`Node::set_founds`] allows or forbids
-///   it to found a cluster, [`Node::follow_only`] says that it is no member, and
-///   [`Node::warn_of_disks`] whose next write may fail.
+///   it to found a cluster, [`Node::set_outdated`] says that its state is from a backup,
+///   [`Node::follow_only`] that it is no member, and [`Node::warn_of_disks`] whose next write may fail.
 /// * `handle_*` methods take an input: a message, the passing of time, a new or lost connection, a
 ///   report of the executor, the result of a write, or a command. Read both clocks after the input
 ///   was received, and pass them as `now`.
@@ -131,8 +132,7 @@ pub struct Node {
     pub(crate) full_disks: BTreeSet<NodeId>,
     pub(crate) leaving: bool,
     pub(crate) left: bool,
-    /// M8: whether this node may help to found a cluster.
-    pub(crate) founds: bool,
+    pub(crate) doubts: Doubts,
     pub(crate) listed: Listed,
     pub(crate) retry_write_at: Option<Moment>,
     pub(crate) writes: WriteTimes,
@@ -217,7 +217,7 @@ impl Node {
             full_disks: BTreeSet::new(),
             leaving: false,
             left: false,
-            founds: true,
+            doubts: Doubts::default(),
             listed: Listed::InCluster,
             retry_write_at: None,
             writes: WriteTimes::default(),

@@ -30,6 +30,7 @@ use super::keepers::fence::Fences;
 use super::keepers::known_boss::KnownBoss;
 use super::keepers::lost_state::LostState;
 use super::keepers::new_incarnation::farewell;
+use super::keepers::own_copy::OwnCopy;
 use super::keepers::presence::ToldPresence;
 use super::keepers::renewal::RenewalKeeper;
 use super::keepers::roster::KnownNodes;
@@ -90,6 +91,7 @@ pub struct Inputs {
     pub tls: watch::Sender<TlsMaterial>,
     /// `None` if this node has a state, or was in no cluster before.
     pub lost_state: Option<LostState>,
+    pub own_copy: OwnCopy,
     /// The member that is a record in a store.
     pub(super) store: StoreMember,
 }
@@ -141,11 +143,10 @@ pub struct Driver {
     pub(super) authorities: Authorities,
     pub(super) unborn: bool,
     pub(super) lost_state: Option<LostState>,
-    /// M8: why this node does not help to found a cluster, as status says it.
+    /// M8: why this node holds back in elections, as status says it.
     pub(super) holds_back: Option<String>,
     pub(super) store: StoreMember,
-    /// The last copy of the settings that the executor got.
-    pub(super) copied: String,
+    pub(super) own_copy: OwnCopy,
     pub(super) marker: OpenMarker,
     pub(super) parent: OpenParent,
     /// The role that the executor was given last, and until when.
@@ -184,6 +185,7 @@ impl Driver {
             acting,
             tls,
             lost_state,
+            own_copy,
             store,
         } = inputs;
         Ok(Self {
@@ -225,7 +227,7 @@ impl Driver {
             lost_state,
             holds_back: None,
             store,
-            copied: String::new(),
+            own_copy,
             marker,
             parent,
             role: None,

@@ -37,7 +37,8 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::AbortHandle;
 use tracing::error;
 
-use self::keepers::lost_state::LostState;
+use self::keepers::lost_state::{self, LostState};
+use self::keepers::own_copy::OwnCopy;
 use self::peers::{KeepAlive, PeerAddress, PeerSettings, Peers};
 use self::start_error::{ElectorStartError, system};
 use self::store::{Helpers, Programs, StoreMember};
@@ -261,7 +262,9 @@ fn assemble(
     let found: Vec<_> = found.into_iter().map(ClusterId).collect();
     let owner = Owner { clusters: found.clone(), node: config.node.name.clone() };
     let path = &config.node.state_directory;
-    let lost_state = LostState::of(start, &config, &found);
+    let copy = lost_state::found_copy(start, &config, &found);
+    let own_copy = OwnCopy::new(copy.as_ref(), &config);
+    let lost_state = copy.map(|copy| LostState::new(copy, &config));
     let first = lost_state.as_ref().map_or(&config.cluster, |lost| &lost.cluster);
     let dir = StateDir::open(path, &owner, &first.state, expected(start))?;
     let lost_state = lost_state.filter(|_| dir.stored().hard.state.is_unborn());
@@ -304,6 +307,7 @@ fn assemble(
         node.handle_unconfirmed_state(clock::now());
     }
     node.set_founds(lost_state.is_none());
+    node.set_outdated(own_copy.outdates(node.state()).is_some());
     if config.node.attach == Attach::Follows {
         node.follow_only();
     }
@@ -371,6 +375,7 @@ fn assemble(
         acting,
         tls,
         lost_state,
+        own_copy,
         store,
     };
     Driver::new(node, peers, storage, to_executor, background, paint, inputs)

@@ -1,29 +1,75 @@
 //! The copy of the cluster's settings and members that each member keeps beside its certificate
-//! (PROTOCOL.md M8). It is used only if the state directory is lost, which has them too. The executor
-//! reads and writes the file, because only root may write there.
+//! (PROTOCOL.md M8). It is used only if the state directory, which has them too, is lost or comes from
+//! a backup. The executor reads and writes the file, because only root may write there.
 
-use std::fmt::Write as _;
+use std::fmt::{self, Write as _};
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read as _, Write as _};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-use election::{ClusterId, ClusterState, Kind, NodeId};
+use election::{ClusterId, ClusterState, Kind, NodeId, Term, Version};
 
 use crate::config::{self, ClusterConfig, Source, Sources, cluster_toml};
 
 /// Begins the first line, which has the ids of the cluster.
 const IDS: &str = "# cluster";
+/// Begins the second line, which has the [`LastVoters`].
+const VOTERS: &str = "# voters since ";
 const EXPLANATION: &str = "\
-# bossd uses this file only if the state directory of this server is lost. To start a new\n\
+# bossd uses this file only if the state directory of this server is lost or old. To start a new\n\
 # cluster, remove it on all servers: see \"A lost majority\" in bossd(8).\n\n";
 /// Twice the text of the largest cluster state.
 const LONGEST: u64 = 256 * 1024;
+
+/// The members that have a vote. The sections of the copy do not say that: they also give the kind
+/// "voter" to a member that waits for its vote.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LastVoters {
+    /// The first version in which this node has seen them.
+    since: Version,
+    /// In the order of the member list.
+    pub names: Vec<NodeId>,
+}
+
+impl LastVoters {
+    /// Returns the members that have a vote in `state`.
+    pub fn of(state: &ClusterState) -> Self {
+        Self { since: state.version, names: state.members.voting().cloned().collect() }
+    }
+
+    fn parse(line: &str) -> Option<Self> {
+        let (version, names) = line.strip_prefix(VOTERS)?.split_once(':')?;
+        let (term, index) = version.split_once('.')?;
+        let since = Version { term: Term(term.parse().ok()?), index: index.parse().ok()? };
+        Some(Self { since, names: names.split_whitespace().map(NodeId::new).collect() })
+    }
+
+    /// Returns whether these voters are later than those in `state`, and a majority of each can do
+    /// without the other. By M1, the list in `state` can then win no election that counts.
+    pub fn outdate(&self, state: &ClusterState) -> bool {
+        if state.is_unborn() || self.since <= state.version {
+            return false;
+        }
+        let gone = state.members.voting().filter(|name| !self.names.contains(name)).count();
+        let majority = self.names.len() / 2 + 1;
+        majority + state.members.quorum() <= self.names.len() + gone
+    }
+}
+
+impl fmt::Display for LastVoters {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{VOTERS}{}.{}:", self.since.term.0, self.since.index)?;
+        self.names.iter().try_for_each(|name| write!(f, " {name}"))
+    }
+}
 
 /// A copy that was read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SettingsCopy {
     clusters: Vec<ClusterId>,
+    /// `None` in the copy of a version that did not write them.
+    pub voters: Option<LastVoters>,
     /// `None` if the copy does not list this node, or if this version cannot read it.
     pub cluster: Option<ClusterConfig>,
 }
@@ -38,7 +84,8 @@ impl SettingsCopy {
         let sources = Sources { cluster, node: None, directory: "/".into(), own_address: None };
         // The cluster runs with these settings, even if this version refuses them in a new file.
         let config = config::parse_kept(&sources, me.as_str()).ok();
-        Some(Self { clusters, cluster: config.map(|config| config.cluster) })
+        let voters = text.lines().nth(1).and_then(LastVoters::parse);
+        Some(Self { clusters, voters, cluster: config.map(|config| config.cluster) })
     }
 
     /// Returns whether this is the copy of a cluster with one of these ids.
@@ -59,12 +106,17 @@ pub fn path(certificate: &Path) -> PathBuf {
 }
 
 /// Returns the text of a copy. `clusters` are the ids by which the cluster is known.
-pub fn text(clusters: &[ClusterId], name: &str, state: &ClusterState) -> String {
+pub fn text(
+    clusters: &[ClusterId],
+    voters: &LastVoters,
+    name: &str,
+    state: &ClusterState,
+) -> String {
     let mut text = IDS.to_owned();
     for id in clusters {
         let _ = write!(text, " {id:?}");
     }
-    text + "\n" + EXPLANATION + &cluster_toml(name, state)
+    format!("{text}\n{voters}\n{EXPLANATION}{}", cluster_toml(name, state))
 }
 
 /// Returns the text of the copy beside this certificate, or `None` if none exists.
@@ -119,10 +171,55 @@ mod tests {
         ClusterState::unborn(members, Timing::of(Profile::Vm), Policy::default())
     }
 
+    /// A state in which each letter is a voter.
+    fn voting(letters: &str, index: u64) -> ClusterState {
+        let member = |letter: char| {
+            let address = Address::Host(letter.to_string(), 7);
+            (NodeId::new(&letter.to_string()), Member::new(address, Kind::Voter, 0))
+        };
+        let members = Members::new(letters.chars().map(member)).expect("valid");
+        ClusterState { members, version: Version { term: Term(3), index }, ..state() }
+    }
+
+    #[test]
+    fn only_later_voters_whose_majority_needs_none_of_the_old_one_outdate_a_state() {
+        for (old, later, outdates) in [
+            ("a", "a", false),
+            ("a", "ab", false),
+            ("a", "abc", true),
+            ("a", "b", true),
+            ("ab", "abc", false),
+            ("abc", "ab", false),
+            ("abc", "abcd", false),
+            ("abc", "abcde", true),
+            ("abc", "abd", true),
+            ("abc", "a", true),
+        ] {
+            let voters = LastVoters::of(&voting(later, 9));
+            assert_eq!(voters.outdate(&voting(old, 8)), outdates, "{old}, {later}");
+            // The copy could not be written, or the first release has run in between.
+            assert!(!voters.outdate(&voting(old, 10)), "{old} after {later}");
+        }
+        assert!(!LastVoters::of(&voting("c", 9)).outdate(&state()), "that state is lost, not old");
+    }
+
+    #[test]
+    fn the_voters_are_read_again_and_a_copy_without_them_has_the_same_settings() {
+        let state = voting("abc", u64::MAX);
+        let voters = LastVoters::of(&state);
+        let text = text(&IDS, &voters, "web", &state);
+        let read = |text: &str| SettingsCopy::parse(text, &NodeId::new("b")).expect("a copy");
+        assert_eq!(read(&text).voters, Some(voters.clone()));
+        assert_eq!(read(&text.replace('\n', "\r\n")).voters, Some(voters.clone()));
+        let without = read(&text.replace(&format!("{voters}\n"), ""));
+        assert!(without.cluster.is_some());
+        assert_eq!(without, SettingsCopy { voters: None, ..read(&text) });
+    }
+
     #[test]
     fn a_copy_has_the_settings_for_its_members_and_belongs_to_one_cluster() {
         let state = state();
-        let text = text(&IDS, "web", &state);
+        let text = text(&IDS, &LastVoters::of(&state), "web", &state);
         let read = |name: &str| SettingsCopy::parse(&text, &NodeId::new(name)).expect("a copy");
         let beta = read("beta");
         let cluster = beta.cluster.as_ref().expect("it is a member");
@@ -145,7 +242,8 @@ mod tests {
         let mut state = state();
         state.timing.fence = Span::from_millis(20);
         let alpha = NodeId::new("alpha");
-        let copy = SettingsCopy::parse(&text(&IDS, "web", &state), &alpha).expect("a copy");
+        let copy = SettingsCopy::parse(&text(&IDS, &LastVoters::of(&state), "web", &state), &alpha)
+            .expect("a copy");
         let cluster = copy.cluster.expect("it is a member");
         assert_eq!(cluster.state.timing.fence, state.timing.fence);
     }
@@ -157,7 +255,8 @@ mod tests {
         let tie = Some(Member::new(tie, Kind::Witness, 0));
         let members = state.members.with(&NodeId::new("tie"), tie).expect("valid");
         state.members = members.with(&NodeId::new("beta"), None).expect("valid");
-        let copy = SettingsCopy::parse(&text(&IDS, "web", &state), &alpha).expect("a copy");
+        let copy = SettingsCopy::parse(&text(&IDS, &LastVoters::of(&state), "web", &state), &alpha)
+            .expect("a copy");
         assert!(copy.cluster.expect("it is a member").state.members.store().is_some());
     }
 

@@ -124,6 +124,7 @@ fn restarted_beta_beside(
         acting: Arc::default(),
         tls,
         lost_state: None,
+        own_copy: OwnCopy::default(),
         store: StoreMember::without_thread(background.config(), Ok(StoreFiles::default())),
     };
     let driver =

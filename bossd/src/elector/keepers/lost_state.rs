@@ -1,7 +1,7 @@
 //! M8: a node that was in a started cluster and has lost its state directory. It starts with the
 //! copy of the cluster's settings that it keeps beside its certificate. It founds no other cluster,
-//! except together with all other voters if they have lost theirs too. The duties here have that
-//! copy written, and look whether these voters are connected. A new node founds none either
+//! except together with all other voters if they have lost theirs too. The duties here
+//! look whether these voters are connected. A new node founds none either
 //! while a member of its file has started without it.
 
 use std::path::PathBuf;
@@ -11,7 +11,7 @@ use tracing::warn;
 
 use crate::config::{Attach, ClusterConfig, Config};
 use crate::elector::driver::Driver;
-use crate::ipc::{Part, StartUp, ToExecutor};
+use crate::ipc::{Part, StartUp};
 use crate::journal;
 use crate::state::settings_copy::{self, SettingsCopy};
 
@@ -30,22 +30,25 @@ pub struct LostState {
     copy: PathBuf,
 }
 
+/// Returns the copy of the settings that this server had at its start, if it is of a cluster with such
+/// an id.
+pub(in crate::elector) fn found_copy(
+    start: &StartUp,
+    config: &Config,
+    clusters: &[ClusterId],
+) -> Option<SettingsCopy> {
+    // An observer that is not a member may have the copy from its time as one.
+    let text = start.settings_copy.as_ref().filter(|_| config.node.attach != Attach::Follows)?;
+    SettingsCopy::parse(text, &config.node.name).filter(|copy| copy.is_of(clusters))
+}
+
 impl LostState {
-    /// Returns `None` if this server has no copy of the settings of a cluster with such an id.
-    pub(in crate::elector) fn of(
-        start: &StartUp,
-        config: &Config,
-        clusters: &[ClusterId],
-    ) -> Option<Self> {
-        // An observer that is not a member may have the copy from its time as one.
-        let text =
-            start.settings_copy.as_ref().filter(|_| config.node.attach != Attach::Follows)?;
-        let copy = SettingsCopy::parse(text, &config.node.name)?;
-        copy.is_of(clusters).then(|| Self {
+    pub(in crate::elector) fn new(copy: SettingsCopy, config: &Config) -> Self {
+        Self {
             is_listed: copy.cluster.is_some(),
             cluster: copy.cluster.unwrap_or_else(|| config.cluster.clone()),
             copy: settings_copy::path(&config.tls.certificate),
-        })
+        }
     }
 
     /// Says what this node waits for. `missing` are the voters that do not help to found a cluster.
@@ -70,15 +73,16 @@ impl LostState {
 }
 
 impl Driver {
-    /// Lets this node help to found a cluster, unless there may be one already.
+    /// Lets this node take part in elections, unless there may be another cluster already.
     pub(super) fn judge_founding(&mut self, state: &ClusterState) {
         let why = if state.is_unborn() {
             self.is_left_out(state).or_else(|| self.misses_voters(state))
         } else {
             self.lost_state = None;
-            None
+            self.own_copy.outdates(state)
         };
         self.node.set_founds(why.is_none());
+        self.node.set_outdated(why.is_some() && !state.is_unborn());
         if why == self.holds_back {
             return;
         }
@@ -114,21 +118,6 @@ impl Driver {
         };
         let missing: Vec<_> = others.filter(|name| !founds(name)).collect();
         (!lost.is_listed || !missing.is_empty()).then(|| lost.waits_for(&missing))
-    }
-
-    /// Has the settings and members of the cluster copied, if they have changed.
-    pub(in crate::elector) fn copy_settings(&mut self) {
-        let state = self.node.state();
-        let node = &self.background.config().node;
-        // An observer that is not a member takes the settings from the members each time.
-        if state.is_unborn() || node.shadow || node.attach == Attach::Follows {
-            return;
-        }
-        let clusters: Vec<_> = self.peers.cluster_ids().iter().copied().map(ClusterId).collect();
-        let text = settings_copy::text(&clusters, self.background.cluster(), state);
-        if self.copied != text && self.executor.send(ToExecutor::CopySettings(text.clone())) {
-            self.copied = text;
-        }
     }
 }
 

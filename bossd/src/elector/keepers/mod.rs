@@ -12,6 +12,7 @@ pub mod lost_state;
 mod member_changes;
 pub(super) mod new_incarnation;
 mod orphaned;
+pub mod own_copy;
 pub(super) mod presence;
 mod program;
 pub(super) mod renewal;
@@ -42,6 +43,7 @@ impl Driver {
             self.follow_store();
             self.handle_new_state(&state);
         }
+        self.keep_copy();
         self.end_expired(&state);
         self.watch_executor(now);
         self.send_new_health(now);
@@ -77,7 +79,6 @@ impl Driver {
         for line in expiry::changes(before, state) {
             info!(message_id = journal::DRAINS, "{line}");
         }
-        self.copy_settings();
         member_changes::tell(before, state);
         self.handle_settings(before, state);
         self.record_list_changes(before, state);

@@ -4,10 +4,16 @@
 use control::model::{Kind, Member, Status};
 
 use crate::elector::keepers::lost_state::{LOST, NO_SECOND};
+use crate::elector::keepers::own_copy::OUTDATED;
 
 /// Returns what to do while a majority is lost, or about the number of voters. Returns `None` if
 /// there is nothing to do.
 pub(super) fn advice(status: &Status) -> Option<String> {
+    let outdated = format!("{}: {OUTDATED}", status.node);
+    if status.alarms.iter().any(|alarm| alarm.text.starts_with(&outdated)) {
+        // The voters in this status are not the present ones. That alarm says what to do.
+        return None;
+    }
     let quorum = status.quorum;
     if quorum.connected >= quorum.needed {
         let waits = status.members.iter().find(|it| it.returns_as.is_some());
@@ -238,6 +244,17 @@ mod tests {
         let text = format!("a: {LOST}, and what to do");
         status.alarms.push(Alarm { level: Level::Degraded, text });
         assert_eq!(advice(&status), None, "the alarm says it");
+    }
+
+    #[test]
+    fn a_server_with_an_outdated_list_gives_no_advice_about_it() {
+        for (outdated, gives_advice) in [("a", false), ("b", true)] {
+            let mut status = status(&["a", "b", "c"], 1);
+            status.node = "a".to_owned();
+            let text = format!("{outdated}: {OUTDATED}, and what to do");
+            status.alarms.push(Alarm { level: Level::Degraded, text });
+            assert_eq!(advice(&status).is_some(), gives_advice);
+        }
     }
 
     #[test]

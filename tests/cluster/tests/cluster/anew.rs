@@ -3,11 +3,13 @@
 
 use std::fs;
 
+use control::model::Level;
 use harness::{Acting, Bed, acting, until};
 
+use crate::bad_disk::{Shim, breaks, has_shown, mends};
 use crate::hooks_under_fire::ctl;
 use crate::state_directory::wipe;
-use crate::steps::quick;
+use crate::steps::{all_say, quick};
 use crate::three;
 
 /// Kills all members except one, and founds the cluster anew there. Returns the new boss.
@@ -64,6 +66,32 @@ fn the_last_of_three_goes_on_alone_and_refuses_the_others() {
         (idle.count() == 2 && acting(seen).as_ref() == Some(&boss)).then_some(())
     });
     bed.judge(Some(&boss));
+}
+
+#[test]
+fn a_founding_that_the_disk_refuses_leaves_a_voter_of_the_old_cluster() {
+    let shim = Shim::build();
+    let mut bed = Bed::start(&shim.under(three()));
+    let before = bed.boss();
+    all_say(&mut bed, "SAFE", |status| status.posture.level == Level::Safe);
+    let (last, others) = ((before.index + 1) % 3, [(before.index + 2) % 3, before.index]);
+    for index in others {
+        bed.host_dies(index);
+    }
+    breaks(&bed, last, "read-only");
+    until("a write that is refused", || {
+        let (status, told) = ctl(&bed, last, &["force-new-cluster", "--confirm", "test"]);
+        assert_ne!(status, Some(0), "{told}");
+        (!told.contains("is connected to") && !told.contains("still looking")).then_some(())
+    });
+    has_shown(&bed, last, "read-only");
+    mends(&bed, last);
+    for index in others {
+        bed.start_node(index).expect("started");
+    }
+    all_say(&mut bed, "SAFE", |status| status.posture.level == Level::Safe);
+    let copy = fs::read_to_string(bed.node(last).dir.join("tls/node.cluster")).expect("written");
+    assert!(copy.contains(": alpha beta gamma\n"), "{copy}");
 }
 
 #[test]

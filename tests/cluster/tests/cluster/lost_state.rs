@@ -6,7 +6,7 @@ use std::process::Command;
 
 use control::model::{Level, Member, Status};
 use harness::observers::without;
-use harness::{Bed, Seen, until};
+use harness::{Acting, Bed, Seen, until};
 
 use crate::hooks_under_fire::ctl;
 use crate::remedies::edit;
@@ -96,8 +96,9 @@ fn the_members_are_unsafe_while_one_from_a_backup_runs_a_cluster_of_its_own() {
     all_say(&mut bed, "SAFE", |status| status.posture.level == Level::Safe);
 }
 
-#[test]
-fn the_members_are_unsafe_while_the_founder_runs_with_the_state_of_its_time_alone() {
+/// Lets alpha start alone, saves its state directory, and adds two voters. Then stops alpha and puts
+/// that directory back. Returns the boss after alpha, and the file with which alpha has started.
+fn founder_with_the_state_of_its_time_alone() -> (Bed, Acting, String) {
     let mut bed = Bed::prepare(&three());
     let files = [0, 1, 2].map(|index| bed.node(index).config());
     let whole = fs::read_to_string(&files[0]).expect("a file");
@@ -126,11 +127,41 @@ fn the_members_are_unsafe_while_the_founder_runs_with_the_state_of_its_time_alon
         all_say(&mut bed, "it votes", |status| status.member(&name).is_some_and(Member::votes_now));
     }
 
+    let has_three_voters = |text: &String| text.contains(": alpha beta gamma\n");
+    until("a copy with three voters", || fs::read_to_string(&copy).ok().filter(has_three_voters));
     stop(&mut bed, 0);
     let third = bed.boss_after(&second);
     remove_state(&bed, 0);
     fs::rename(dir.join("backup"), dir.join("state")).expect("ours");
-    fs::remove_file(copy).and_then(|()| fs::write(&files[0], alone)).expect("ours");
+    (bed, third, alone)
+}
+
+#[test]
+fn a_founder_with_the_state_of_its_time_alone_waits_for_the_voters_in_its_copy() {
+    let (mut bed, boss, _) = founder_with_the_state_of_its_time_alone();
+    bed.set_isolated(0, true);
+    bed.start_node(0).expect("started");
+    // That is longer than a node that is alone waits for others.
+    renewals(&mut bed, &boss, 80);
+    assert_eq!(bed.status_of(0).boss, None);
+    // It has not replaced the copy.
+    stop(&mut bed, 0);
+    bed.start_node(0).expect("started");
+    bed.until("what it waits for", |seen| {
+        let told = seen[0].status()?.posture.reasons.concat();
+        told.contains("the voters were alpha, beta, gamma later").then_some(())
+    });
+    bed.set_isolated(0, false);
+    all_say(&mut bed, "SAFE", |status| status.posture.level == Level::Safe);
+    bed.agree_on(&boss);
+    bed.judge(Some(&boss));
+}
+
+#[test]
+fn the_members_are_unsafe_while_the_founder_runs_with_the_state_of_its_time_alone() {
+    let (mut bed, third, alone) = founder_with_the_state_of_its_time_alone();
+    fs::remove_file(copy(&bed, 0)).expect("ours");
+    fs::write(bed.node(0).config(), alone).expect("ours");
     bed.set_isolated(0, true);
     bed.start_node(0).expect("started");
     bed.until("its own cluster", |seen| seen[0].status()?.boss.as_ref().map(drop));

@@ -1,0 +1,84 @@
+//! M8: the copy of the cluster's settings that this node keeps outside of its state directory. The
+//! duties here have it written, and notice a state directory that is dangerously older than it.
+
+use std::path::PathBuf;
+
+use election::{ClusterId, ClusterState, NodeId, Version};
+
+use crate::config::{Attach, Config};
+use crate::elector::driver::Driver;
+use crate::ipc::ToExecutor;
+use crate::state::settings_copy::{self, LastVoters, SettingsCopy};
+
+/// What status says of a node with such a state directory begins like this.
+pub(in crate::elector) const OUTDATED: &str = "its state directory is out of date";
+
+/// What the elector knows of the copy.
+#[derive(Default)]
+pub struct OwnCopy {
+    path: PathBuf,
+    /// `None` if there is no copy of this cluster, or if it is from a version that named no voters.
+    voters: Option<LastVoters>,
+    /// The version of the state that was copied last.
+    copied: Option<Version>,
+    /// The last text that the executor got.
+    sent: String,
+}
+
+impl OwnCopy {
+    /// `found` is the copy of this cluster at the start.
+    pub(in crate::elector) fn new(found: Option<&SettingsCopy>, config: &Config) -> Self {
+        Self {
+            path: settings_copy::path(&config.tls.certificate),
+            voters: found.and_then(|copy| copy.voters.clone()),
+            copied: None,
+            sent: String::new(),
+        }
+    }
+
+    /// Returns what this node waits for if the voters in `state` could elect a boss beside later ones.
+    pub(in crate::elector) fn outdates(&self, state: &ClusterState) -> Option<String> {
+        let later = self.voters.as_ref().filter(|voters| voters.outdate(state))?;
+        let names: Vec<_> = later.names.iter().map(NodeId::as_str).collect();
+        let (names, copy) = (names.join(", "), self.path.display());
+        Some(format!(
+            "{OUTDATED}, like one from a backup: {copy} says that the voters were {names} later. So it \
+             waits until it reaches their boss. If the others are lost for good and can never \
+             start again, remove that file and a record in a store, restart bossd here, and see \"A lost \
+             majority\" in bossd(8)"
+        ))
+    }
+}
+
+impl Driver {
+    /// Looks at the copy when a new version is on the disk.
+    pub(super) fn keep_copy(&mut self) {
+        if self.own_copy.copied != Some(self.node.kept_state().version) {
+            self.copy_settings();
+        }
+    }
+
+    /// Has the settings and members of the cluster copied, if they have changed.
+    #[inline(never)]
+    pub(in crate::elector) fn copy_settings(&mut self) {
+        // A version that the disk may still refuse would make the state look like a backup.
+        let (state, copy) = (self.node.kept_state(), &mut self.own_copy);
+        copy.copied = Some(state.version);
+        let node = &self.background.config().node;
+        // An observer that is not a member takes the settings from the members each time.
+        let needs_none = state.is_unborn() || node.shadow || node.attach == Attach::Follows;
+        // The next start must find the later voters too.
+        if needs_none || copy.outdates(state).is_some() {
+            return;
+        }
+        // The version stays while the voters do, so that a failover writes nothing.
+        let present = LastVoters::of(state);
+        let same = copy.voters.take().filter(|known| known.names == present.names);
+        let voters = copy.voters.insert(same.unwrap_or(present));
+        let clusters: Vec<_> = self.peers.cluster_ids().iter().copied().map(ClusterId).collect();
+        let text = settings_copy::text(&clusters, voters, self.background.cluster(), state);
+        if copy.sent != text && self.executor.send(ToExecutor::CopySettings(text.clone())) {
+            copy.sent = text;
+        }
+    }
+}
