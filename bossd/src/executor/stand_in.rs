@@ -104,10 +104,14 @@ impl StandIn {
         self.send();
     }
 
-    /// Tells the stand-in that nothing is active now, so that no process older than this one matters.
-    pub(super) fn tell_rest(&self) {
-        let has_rested = std::mem::replace(&mut self.told().has_rested, true);
-        if !has_rested {
+    /// Tells the stand-in whether anything is active. Once nothing was, no process older than this one
+    /// matters.
+    pub(super) fn tell_activity(&self, is_active: bool) {
+        let mut told = self.told();
+        let present = Told { is_active, has_rested: told.has_rested || !is_active, ..*told };
+        let before = std::mem::replace(&mut *told, present);
+        drop(told);
+        if before != present {
             self.send();
         }
     }
@@ -185,8 +189,8 @@ impl Launcher {
     }
 }
 
-/// The stand-in process: waits for the end of the executor, then demotes if the marker in `records`
-/// says "acting", and gives up the role of this node, if it had one. Returns the exit status.
+/// The stand-in process: waits for the end of the executor, then cleans up if the executor or the
+/// `records` say that this node was boss or had a role. Returns the exit status.
 #[inline(never)]
 pub fn run(records: &Path, config: &Path, effects: Effects) -> u8 {
     // If this process is stopped when the executor ends, the kernel may send it SIGHUP.
@@ -195,12 +199,12 @@ pub fn run(records: &Path, config: &Path, effects: Effects) -> u8 {
     // older.
     let began = ProcStat::of(getppid().as_raw()).began();
     let start = began.map(ExecutorStart::at);
-    let Told { fence_end, has_rested } = wait_for_the_end(&io::stdin());
+    let Told { fence_end, has_rested, is_active } = wait_for_the_end(&io::stdin());
     // This is the only place that sets it.
     let _ = KNOWN.set(Known { fence_end, start: start.filter(|_| has_rested) });
     let (mut pause, after_failure) =
         (BEFORE_ANOTHER, AfterFailure::retry_unless(systemd::is_unit()));
-    if !remembered::may_be_active(records) {
+    if !is_active && !remembered::may_be_active(records) {
         // Other problems can wait for the next start.
         return sysexits::OK;
     }
@@ -302,7 +306,7 @@ mod tests {
         drop(theirs);
         assert!(!waiting.is_finished());
         let fence_end = Some(FenceEnd { epoch: Epoch(8), end: Moment { boot: 1, raw: u64::MAX } });
-        let last = Told { fence_end, has_rested: true };
+        let last = Told { fence_end, has_rested: true, is_active: true };
         Told::default().send(&copy);
         last.send(&copy);
         drop(copy);

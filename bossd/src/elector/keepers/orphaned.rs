@@ -49,10 +49,19 @@ impl Driver {
             let is_shadow = self.background.config().node.shadow;
             let command =
                 if is_shadow { "`bossd --clean-up --shadow`" } else { "`bossd --clean-up`" };
+            let is_blind = self.marker.read() == Marker::Unreadable;
+            let blind = is_blind.then(|| {
+                format!(
+                    ". This process cannot read the record of the clean-up: when that command has \
+                     succeeded, end it with `kill -9 {}`",
+                    std::process::id()
+                )
+            });
+            let blind = blind.unwrap_or_default();
             let text = format!(
                 "the executor is gone, and its effects may still be active: a lease that it still \
                  has is held until its stand-in or the service manager has cleaned up. If neither \
-                 does, run {command} as root, then start bossd again. {BY_HAND}"
+                 does, run {command} as root, then start bossd again. {BY_HAND}{blind}"
             );
             error!(message_id = journal::NOT_CLEANED_UP, "{text}");
             self.background.alarm = Some(text);

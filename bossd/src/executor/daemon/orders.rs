@@ -133,12 +133,12 @@ impl Daemon {
         !self.is_at_rest() || self.transitions.has_role()
     }
 
-    /// Keeps all code in memory while this node has something to give up. Tells the stand-in if it has not.
+    /// Keeps all code in memory while this node has something to give up. Tells the stand-in whether it has.
     pub(super) fn prepare_to_give_up(&mut self) {
         let is_active = self.has_something_to_give_up();
         self.whole_program.set_needed(clock::now(), is_active);
-        if let Some(stand_in) = self.environment.stand_in.as_ref().filter(|_| !is_active) {
-            stand_in.tell_rest();
+        if let Some(stand_in) = &self.environment.stand_in {
+            stand_in.tell_activity(is_active);
         }
     }
 

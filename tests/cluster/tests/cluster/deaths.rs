@@ -222,6 +222,21 @@ fn both_processes_of_the_boss_killed_at_once_are_cleaned_up_after_by_the_stand_i
 }
 
 #[test]
+fn the_stand_in_demotes_although_the_marker_was_removed() {
+    let mut bed = Bed::start(&three());
+    let before = bed.boss();
+    fs::remove_file(bed.node(before.index).dir.join("run/acting")).expect("ours");
+    let elector = bed.elector_of(before.index);
+    kill(bed.node(before.index).executor().expect("it runs"), Signal::SIGKILL).expect("killed");
+    demoted(&bed, &before);
+    // The elector has the old file open.
+    bed.logged(before.index, &format!("end it with `kill -9 {elector}`"));
+    kill(elector, Signal::SIGKILL).expect("killed");
+    let after = bed.boss_after(&before);
+    bed.judge(Some(&after));
+}
+
+#[test]
 fn an_executor_that_dies_before_it_reads_its_permit_holds_up_no_other_boss() {
     let mut bed = Bed::start(&three());
     let first = bed.boss();

@@ -165,6 +165,25 @@ fn the_stand_in_ends_a_daemon_of_a_role_that_has_another_environment() {
 }
 
 #[test]
+fn the_stand_in_ends_the_task_of_a_role_that_is_not_recorded() {
+    let mut plan = plan();
+    // The demote of a boss would end it too.
+    plan.members[2].priority = 200;
+    let mut bed = Bed::prepare(&plan);
+    let task = Task::of(&bed);
+    bed.start_all().expect("started");
+    bed.make_boss(2);
+    let first = green(&mut bed, None);
+    let count = task.runs_on(&bed, first, 0);
+    // As if the run directory had been full.
+    until("the record", || fs::remove_file(bed.node(first).dir.join("run/role")).ok());
+    kill_executor_and_worker(&bed, first);
+    let second = green(&mut bed, Some(first));
+    task.runs_on(&bed, second, count);
+    task.judge();
+}
+
+#[test]
 fn the_stand_in_ends_the_task_of_a_role_although_the_file_names_another_run_directory() {
     for reloads in [false, true] {
         let mut plan = plan();
