@@ -81,7 +81,7 @@ pub fn plain(text: &str) {
 
 /// Waits until all lines are written, for at most [`LAST_LINES`]. Returns whether they are.
 pub fn end() -> bool {
-    QUEUE.wait_until_written(LAST_LINES)
+    QUEUE.finish(LAST_LINES)
 }
 
 /// Waits for at most [`LAST_ERROR`] until all lines are written. The caller must hold no lock of the node.

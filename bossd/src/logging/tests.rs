@@ -230,6 +230,31 @@ fn lost_lines_are_reported_in_place_and_once_for_each_gap() {
 }
 
 #[test]
+fn the_output_of_a_hook_neither_pushes_out_nor_delays_the_last_lines_of_bossd() {
+    let queue: &'static Queue = Box::leak(Box::new(Queue::new()));
+    let dispatch = Dispatch::new(NoSpans.with(QueueLayer(queue)));
+    tracing::dispatcher::with_default(&dispatch, || {
+        for _ in 0..900 {
+            tracing::info!(target: HOOK_OUTPUT, boss_hook = "20-web", "{}", "x".repeat(900));
+        }
+        tracing::info!("promote failed");
+    });
+    assert!(!queue.finish(Duration::ZERO), "nothing reads it");
+    let [early, own, late] = [(); 3].map(|()| format!("{:?}", queue.take()));
+    assert!(own.contains("promote failed"), "{own}");
+    let lost = |report: &str| -> Option<u32> {
+        report
+            .split_once(" lines of the log")?
+            .0
+            .rsplit(|it: char| !it.is_ascii_digit())
+            .next()?
+            .parse()
+            .ok()
+    };
+    assert_eq!(lost(&early).zip(lost(&late)).map(|(early, late)| early + late), Some(900));
+}
+
+#[test]
 fn a_line_shows_when_it_was_said_and_not_when_it_was_written() {
     let (mut reader, writer) = UnixStream::pair().expect("a pair");
     let log = Log::into(writer, true);
