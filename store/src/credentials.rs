@@ -133,7 +133,7 @@ impl Values {
     /// Also returns the blocks in PEM form.
     fn parse(text: &str, names: &'static [&'static str]) -> Result<(Self, String), String> {
         let (mut values, mut pem, mut block) = (BTreeMap::new(), String::new(), None);
-        for (number, line) in (1..).zip(text.lines()) {
+        for (number, line) in (1..).zip(text.lines().flat_map(|line| line.split('\r'))) {
             // Some editors begin a file with a byte order mark, and this one may be made of several.
             let line = line.trim_start_matches('\u{feff}').trim();
             let is_joined = line.rfind("-----BEGIN ").is_some_and(|at| at > 0);
@@ -220,7 +220,9 @@ fn entry<'a>(
     }
     // Most values become part of a request's head.
     if *known != "password" && !value.bytes().all(|it| it.is_ascii_graphic()) {
-        return Err(format!("the value of {name} has a character that cannot be in it"));
+        let has_comment = value.split_whitespace().skip(1).any(|it| it.starts_with(['#', ';']));
+        let remedy = if has_comment { ": a comment needs a line of its own" } else { "" };
+        return Err(format!("the value of {name} has a character that cannot be in it{remedy}"));
     }
     Ok((*known, value))
 }

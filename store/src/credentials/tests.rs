@@ -176,3 +176,11 @@ fn joined_files_can_have_byte_order_marks_but_need_line_breaks() {
         assert_eq!(error(&text, Kind::Etcd), "line 2: add a line break before -----BEGIN");
     }
 }
+
+#[test]
+fn lines_can_end_with_a_carriage_return_and_a_comment_behind_a_value_is_named() {
+    let text = "# web\naws_access_key_id = AKID\naws_secret_access_key = s\n";
+    assert!(Credentials::parse(&text.replace('\n', "\r"), Kind::S3).is_ok());
+    let told = error(&text.replace("AKID", "AKID # old"), Kind::S3);
+    assert!(told.starts_with("line 2: ") && told.ends_with("a line of its own"), "{told}");
+}
