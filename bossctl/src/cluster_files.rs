@@ -12,7 +12,7 @@
 use std::collections::BTreeMap;
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
+use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -22,7 +22,31 @@ pub struct ClusterFiles {
     /// node.toml of some servers, by the names of the members.
     pub nodes: BTreeMap<String, String>,
     /// The hooks, by name.
-    pub hooks: BTreeMap<String, String>,
+    pub hooks: BTreeMap<String, HookFile>,
+}
+
+/// A file in hooks.d. Its mode says whether it runs, and who may read it.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct HookFile {
+    pub text: String,
+    mode: u32,
+}
+
+impl HookFile {
+    /// Takes from `mode` only the rights to read and to execute, because bossd refuses a hook that
+    /// others could write.
+    pub fn new(text: String, mode: u32) -> Self {
+        Self { text, mode: mode & EXECUTABLE | 0o600 }
+    }
+
+    /// Returns a hook that every user may read and run.
+    pub fn program(text: String) -> Self {
+        Self::new(text, EXECUTABLE)
+    }
+
+    pub fn mode(&self) -> u32 {
+        self.mode
+    }
 }
 
 impl ClusterFiles {
@@ -34,7 +58,13 @@ impl ClusterFiles {
             Some((node.to_owned(), text))
         });
         let nodes = nodes.collect();
-        Ok(Self { config: text(&dir.join(CONFIG))?, nodes, hooks: texts(&dir.join(HOOKS))? })
+        let hooks = texts(&dir.join(HOOKS))?.into_iter().map(|(name, text)| {
+            let path = dir.join(HOOKS).join(&name);
+            let mode = path.metadata().map_err(|error| at(&path, &error))?.permissions().mode();
+            Ok((name, HookFile::new(text, mode)))
+        });
+        let hooks = hooks.collect::<io::Result<_>>()?;
+        Ok(Self { config: text(&dir.join(CONFIG))?, nodes, hooks })
     }
 
     /// Writes the files to a directory, and returns their paths. If one of them exists, none is
@@ -43,7 +73,7 @@ impl ClusterFiles {
         let nodes = self.nodes.iter();
         let nodes = nodes.map(|(node, text)| (format!("{NODES}/{node}.toml"), text, PLAIN));
         let hooks = self.hooks.iter();
-        let hooks = hooks.map(|(name, text)| (format!("{HOOKS}/{name}"), text, EXECUTABLE));
+        let hooks = hooks.map(|(name, hook)| (format!("{HOOKS}/{name}"), &hook.text, hook.mode));
         let config = std::iter::once((CONFIG.to_owned(), &self.config, PLAIN));
         let files = config.chain(nodes).chain(hooks);
         let files: Vec<_> = files.map(|(path, text, mode)| (dir.join(path), text, mode)).collect();
@@ -88,11 +118,39 @@ pub fn node_file(config: &Path, node: &str) -> PathBuf {
     config.with_file_name(NODES).join(format!("{node}.toml"))
 }
 
+/// Returns a line for each entry of the hooks.d beside `config` that will not be on the servers, or is a
+/// script that will not run there.
+pub fn hook_remarks(config: &Path) -> Vec<String> {
+    let entries = config.with_file_name(HOOKS).read_dir().into_iter().flatten().flatten();
+    let mut remarks: Vec<_> = entries.filter_map(|entry| hook_remark(&entry.path())).collect();
+    remarks.sort();
+    remarks
+}
+
+fn hook_remark(path: &Path) -> Option<String> {
+    let shown = path.display();
+    let why = match (path.metadata(), path.file_name()?.to_str()) {
+        (Err(_), _) => "it is a link without a target here",
+        (Ok(it), _) if !it.is_file() => "it is no regular file",
+        (_, None) => "its name is not in UTF-8",
+        (_, Some(name)) if name.starts_with('.') => "its name begins with a dot",
+        (Ok(it), _) => {
+            let is_off = it.permissions().mode() & 0o111 == 0 && text(path).ok()?.starts_with("#!");
+            return is_off.then(|| format!("{shown} is not executable, so it will not run.\n"));
+        }
+    };
+    Some(format!("{shown} is left out, because {why}. If the job needs it, copy it yourself.\n"))
+}
+
 fn write_new(path: &Path, text: &str, mode: u32) -> io::Result<()> {
     if let Some(directory) = path.parent() {
         fs::create_dir_all(directory)?;
     }
     let mut file = OpenOptions::new().write(true).create_new(true).mode(mode).open(path)?;
+    // A bundle keeps the mode of a hook, which may have to run as another user.
+    if mode == EXECUTABLE {
+        file.set_permissions(fs::Permissions::from_mode(mode))?;
+    }
     file.write_all(text.as_bytes())
 }
 
@@ -130,13 +188,12 @@ const EXECUTABLE: u32 = 0o755;
 
 #[cfg(test)]
 mod tests {
-    use std::os::unix::fs::PermissionsExt;
-
     use super::*;
 
     fn files(name: &str) -> ClusterFiles {
         let one = |key: &str| BTreeMap::from([(key.to_owned(), format!("{key} of {name}\n"))]);
-        ClusterFiles { config: format!("{name}\n"), nodes: one("alpha"), hooks: one("50-routes") }
+        let hooks = [("50-routes".to_owned(), HookFile::program(format!("hook of {name}\n")))];
+        ClusterFiles { config: format!("{name}\n"), nodes: one("alpha"), hooks: hooks.into() }
     }
 
     #[test]

@@ -2,10 +2,11 @@
 //! `bossd`.
 
 use std::fs;
+use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use bossctl::cluster_files::ClusterFiles;
+use bossctl::cluster_files::{ClusterFiles, HookFile};
 
 /// Runs bossctl in this directory, and returns what it prints.
 #[track_caller]
@@ -29,7 +30,7 @@ fn files(cluster: &str, port: u16, members: &[&str]) -> ClusterFiles {
     ClusterFiles {
         config: format!("[cluster]\nname = \"{cluster}\"\n{all}"),
         nodes: members.iter().map(node).collect(),
-        hooks: [("50-job".to_owned(), hook)].into(),
+        hooks: [("50-job".to_owned(), HookFile::program(hook))].into(),
     }
 }
 
@@ -86,4 +87,56 @@ fn a_bundle_for_the_name_in_node_toml_is_not_called_wrong() {
     assert!(told.contains("wrong bundle") && told.contains("--check own/cluster.toml"), "{told}");
     fs::write(home.join("own/node.toml"), "[node]\nname = \"edge-77\"\n").expect("ours");
     assert!(!install().contains("wrong bundle"));
+}
+
+#[test]
+fn hooks_keep_their_modes_and_what_will_not_run_is_named() {
+    let home = tempfile::tempdir().expect("a directory");
+    let (home, hooks) = (home.path(), home.path().join("web/hooks.d"));
+    files("web", 26_770, &["alpha"]).write(&home.join("web")).expect("written");
+    let made = [
+        ("10-off", "#!/bin/sh\n", 0o664, 0o644),
+        ("20-private", "#!/bin/sh\n", 0o700, 0o700),
+        ("db.env", "PASSWORD=1\n", 0o600, 0o600),
+    ];
+    for (name, text, mode, _) in made {
+        fs::write(hooks.join(name), text).expect("ours");
+        fs::set_permissions(hooks.join(name), fs::Permissions::from_mode(mode)).expect("ours");
+    }
+    fs::create_dir(hooks.join("lib"))
+        .and_then(|()| fs::write(hooks.join(".env"), ""))
+        .expect("ours");
+    symlink(home.join("only-on-the-servers"), hooks.join("30-link")).expect("ours");
+    bossctl(home, "ca init web");
+    let told = bossctl(home, "ca issue alpha --bundle alpha.bundle --config web");
+    let named: Vec<_> = told.lines().filter_map(|it| it.strip_prefix("web/hooks.d/")).collect();
+    let named: Vec<_> = named.iter().filter_map(|line| line.split(',').next()).collect();
+    let wanted =
+        [".env is left out", "10-off is not executable", "30-link is left out", "lib is left out"];
+    assert_eq!(named, wanted, "{told}");
+    bossctl(home, "install-bundle --to own alpha.bundle");
+    for (name, _, _, wanted) in made {
+        let installed = home.join("own/hooks.d").join(name).metadata().expect("installed");
+        assert_eq!(installed.permissions().mode() & 0o7777, wanted, "{name}");
+    }
+}
+
+#[test]
+fn a_forced_installation_names_the_files_of_the_node_or_cluster_before() {
+    let home = tempfile::tempdir().expect("a directory");
+    let home = home.path();
+    files("web", 26_770, &["alpha", "beta"]).write(&home.join("web")).expect("written");
+    bossctl(home, "ca init web");
+    bossctl(home, "ca issue beta --bundle beta.bundle --config web");
+    bossctl(home, "ca issue alpha --bundle alpha.bundle");
+    bossctl(home, "ca init --dir of-db db");
+    bossctl(home, "ca issue alpha --dir of-db --bundle db.bundle");
+    let install = |name| bossctl(home, &format!("install-bundle --force --to own {name}.bundle"));
+    for _ in 0..2 {
+        assert!(!install("beta").contains("has replaced"));
+    }
+    let told = install("alpha");
+    assert!(told.contains("them first:\n  own/node.toml\n") && !told.contains("50-job"), "{told}");
+    let told = install("db");
+    assert!(told.contains("second boss") && told.contains("  own/hooks.d/50-job\n"), "{told}");
 }

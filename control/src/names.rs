@@ -1,4 +1,4 @@
-//! Names in a sentence or a column. A cluster can have a thousand of them.
+//! Names of units, and names in a sentence or a column. A cluster can have a thousand of them.
 
 /// How many names a sentence has at most.
 pub const NAMED: usize = 8;
@@ -21,6 +21,12 @@ pub fn within(name: &str, width: usize) -> String {
     }
     let (first, last) = (width / 2, width.saturating_sub(1) / 2);
     name.chars().take(first).chain(['*']).chain(name.chars().skip(length - last)).collect()
+}
+
+/// Returns whether the name of a unit of systemd ends with its type.
+pub fn has_unit_type(name: &str) -> bool {
+    const TYPES: &str = "service socket target timer mount automount path slice scope device swap";
+    name.rsplit_once('.').is_some_and(|(_, end)| TYPES.split(' ').any(|known| known == end))
 }
 
 #[cfg(test)]

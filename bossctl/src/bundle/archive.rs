@@ -9,6 +9,7 @@ use std::path::Path;
 use control::identity::{NameOf, check_name};
 
 use super::{Bundle, BundleError, CA, CERTIFICATE, CONFIG, HOOKS, KEY, NODE, SECRET, tar};
+use crate::cluster_files::HookFile;
 
 /// The clusters of a server by the names of their instances. A server with one cluster has one
 /// without a name instead.
@@ -65,12 +66,12 @@ impl Archive {
         tar::files(&bytes).and_then(Self::of).map_err(no_bundle)
     }
 
-    fn of(files: BTreeMap<String, Vec<u8>>) -> Result<Self, String> {
+    fn of(files: tar::Files) -> Result<Self, String> {
         let mut clusters = BTreeMap::<_, Bundle>::new();
-        for (path, bytes) in files {
+        for (path, (mode, bytes)) in files {
             let known = place(&path).and_then(|(name, file)| {
                 let text = String::from_utf8_lossy(&bytes).into_owned();
-                clusters.entry(name).or_default().add(file, text)
+                clusters.entry(name).or_default().add(file, text, mode)
             });
             known.ok_or_else(|| format!("it contains the unexpected file {path}"))?;
         }
@@ -93,7 +94,7 @@ impl Archive {
 impl Bundle {
     /// Adds a file by its path in the directory of the cluster. Returns `None` if bundles have no
     /// such file.
-    fn add(&mut self, path: &str, text: String) -> Option<()> {
+    fn add(&mut self, path: &str, text: String, mode: u32) -> Option<()> {
         match path {
             CA => self.ca = text,
             CERTIFICATE => self.certificate = text,
@@ -103,7 +104,7 @@ impl Bundle {
             _ => {
                 let name =
                     path.strip_prefix(HOOKS)?.strip_prefix('/').filter(|name| is_hook(name))?;
-                self.hooks.insert(name.to_owned(), text);
+                self.hooks.insert(name.to_owned(), HookFile::new(text, mode));
             }
         }
         Some(())

@@ -5,10 +5,13 @@
 
 use std::fs;
 use std::io;
+use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
+use control::identity::Identity;
+
 use super::staged::{Staged, failed};
-use super::{Bundle, BundleError, CONFIG};
+use super::{Bundle, BundleError, CERTIFICATE, CONFIG, HOOKS, NODE};
 use crate::ca;
 
 /// The result of an installation.
@@ -40,16 +43,40 @@ pub fn install_all(bundles: &[(&Bundle, &Path)], force: bool) -> Result<Installe
     Ok(Installed { files })
 }
 
+/// Returns the node whose certificate is below `to`.
+pub fn installed_node(to: &Path) -> Option<Identity> {
+    ca::node_of(&fs::read_to_string(to.join(CERTIFICATE)).ok()?)
+}
+
+/// Returns the settings and hooks below `to` that the bundle does not have.
+pub fn not_replaced(bundle: &Bundle, to: &Path) -> Vec<PathBuf> {
+    let hooks = to.join(HOOKS).read_dir().into_iter().flatten().flatten();
+    let mut found: Vec<_> = hooks.map(|entry| entry.path()).collect();
+    found.sort();
+    let ours: Vec<_> = bundle.files().into_iter().map(|(path, ..)| to.join(path)).collect();
+    let all = [CONFIG, NODE].into_iter().map(|name| to.join(name)).chain(found);
+    all.filter(|path| path.symlink_metadata().is_ok() && !ours.contains(path)).collect()
+}
+
 /// Returns an error if one of the files exists and differs.
 fn refuse_others(bundle: &Bundle, to: &Path) -> Result<(), BundleError> {
-    for (path, _, content) in bundle.files() {
+    if let (Some(found), Some(wanted)) = (installed_node(to), ca::node_of(&bundle.certificate))
+        && found.cluster() != wanted.cluster()
+    {
+        let (found, wanted) = (found.cluster().to_owned(), wanted.cluster().to_owned());
+        return Err(BundleError::OtherCluster { path: to.to_owned(), found, wanted });
+    }
+    for (path, mode, content) in bundle.files() {
+        let is_hook = path.starts_with(HOOKS);
         let is_config = path == CONFIG;
         let path = to.join(path);
         let found = match fs::read(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => continue,
             found => found.map_err(failed(&path))?,
         };
-        if found == content.as_bytes() || is_config && found == EXAMPLE.as_bytes() {
+        // That would switch a hook on or off.
+        let switches = is_hook && path.metadata().is_ok_and(|it| (it.mode() ^ mode) & 0o100 != 0);
+        if found == content.as_bytes() && !switches || is_config && found == EXAMPLE.as_bytes() {
             continue;
         }
         let identity = ca::node_of(str::from_utf8(&found).unwrap_or_default());

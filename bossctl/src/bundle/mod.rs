@@ -21,9 +21,11 @@ use std::path::PathBuf;
 
 pub use archive::{Archive, is_hook};
 pub(crate) use install::EXAMPLE;
-pub use install::{Installed, install, install_all};
+pub use install::{Installed, install, install_all, installed_node, not_replaced};
 pub use staged::witness_of;
 pub use trial::{is_no_member, refuse_wrong};
+
+use crate::cluster_files::HookFile;
 
 /// The files of one cluster for a server.
 #[derive(Clone, Default, PartialEq, Eq)]
@@ -39,7 +41,7 @@ pub struct Bundle {
     /// The node.toml of the server, if the bundle contains one.
     pub node: Option<String>,
     /// The hooks by name.
-    pub hooks: BTreeMap<String, String>,
+    pub hooks: BTreeMap<String, HookFile>,
 }
 
 /// The reason why a bundle could not be read or installed.
@@ -65,6 +67,15 @@ pub enum BundleError {
         /// The node of an existing certificate, or an empty string.
         whose: String,
     },
+    /// The directory has the certificate of another cluster.
+    #[error(
+        "{} belongs to the cluster {found}, and the bundle to {wanted}: nothing was installed. To run \
+         both on this server, give the new one its own directory: `bossctl -i {wanted} install-bundle \
+         FILE`. To replace {found}, take this server out of it, stop bossd, and move that directory \
+         away: with --force, the hooks of {found} would stay and run for {wanted}",
+        path.display()
+    )]
+    OtherCluster { path: PathBuf, found: String, wanted: String },
     #[error(
         "cannot write {}: {source}; run the command again as root and with enough disk space, or \
          choose another directory with --to. Each file is either unchanged or completely installed",
@@ -86,11 +97,10 @@ impl Bundle {
         let files = files.into_iter().filter_map(|(path, mode, text)| {
             text.map(|text| (path.to_owned(), mode, text.as_str()))
         });
-        let hooks = self.hooks.iter().map(|(name, text)| {
-            // A file that the hooks read need not be a program.
-            let mode = if text.starts_with("#!") { PROGRAM } else { PUBLIC };
-            (format!("{HOOKS}/{name}"), mode, text.as_str())
-        });
+        let hooks = self
+            .hooks
+            .iter()
+            .map(|(name, hook)| (format!("{HOOKS}/{name}"), hook.mode(), hook.text.as_str()));
         files.chain(hooks).collect()
     }
 }
@@ -111,7 +121,6 @@ const NODE: &str = "node.toml";
 const HOOKS: &str = "hooks.d";
 const PUBLIC: u32 = 0o644;
 const SECRET: u32 = 0o600;
-const PROGRAM: u32 = 0o755;
 
 #[cfg(test)]
 mod tests;

@@ -1,7 +1,7 @@
 //! The files of a bundle beside their target, on the same disk. Renames then put them in place: one
 //! for each hook, node.toml and cluster.toml, and then one for the whole directory of the
-//! certificates. If the process is killed, each of them is either old or new. In a container, the
-//! directory may be part of the image. Then each file of the certificates has a rename of its own.
+//! certificates. If the process is killed, each of them is either old or new. That directory may
+//! be a link, a mount point, or part of a container's image. Then each file of the certificates has a rename of its own.
 
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, Write};
@@ -48,10 +48,20 @@ impl<'a> Staged<'a> {
         Ok(staged)
     }
 
-    /// Copies the other files that an operator has beside the certificates, so that they stay in
-    /// the directory.
+    /// Returns whether the directory of the certificates is elsewhere, so that it cannot be exchanged.
+    fn tls_stays(&self) -> bool {
+        let tls = self.to.join(TLS);
+        let device = |path: &Path| path.metadata().map(|it| it.dev()).ok();
+        tls.is_dir() && (tls.is_symlink() || device(&tls) != device(self.to))
+    }
+
+    /// Links the other files that an operator has beside the certificates, so that they stay in
+    /// the directory with their owners.
     fn keep_others(&self) -> Result<(), BundleError> {
         let from = self.to.join(TLS);
+        if self.tls_stays() {
+            return Ok(());
+        }
         let entries = match fs::read_dir(&from) {
             Ok(entries) => entries,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
@@ -68,7 +78,9 @@ impl<'a> Staged<'a> {
                 let what = "it is not a regular file; move it to another directory";
                 return Err(failed(&path)(io::Error::other(what)));
             }
-            fs::copy(&path, self.at.join(below)).map_err(failed(&path))?;
+            let kept = self.at.join(below);
+            let linked = fs::hard_link(&path, &kept).or_else(|_| fs::copy(&path, &kept).map(drop));
+            linked.map_err(failed(&path))?;
         }
         Ok(())
     }
@@ -96,13 +108,16 @@ impl<'a> Staged<'a> {
         }
         sync(&hooks)?;
         let (staged, tls) = (self.at.join(TLS), self.to.join(TLS));
-        if tls.symlink_metadata().is_ok() {
+        let one_by_one = || {
+            certificates.iter().try_for_each(|path| self.rename(path))?;
+            sync(&tls)
+        };
+        if self.tls_stays() {
+            one_by_one()?;
+        } else if tls.symlink_metadata().is_ok() {
             match renameat2(AT_FDCWD, &staged, AT_FDCWD, &tls, RenameFlags::RENAME_EXCHANGE) {
-                // The directory belongs to the image of a container, and overlayfs cannot rename it.
-                Err(Errno::EXDEV) => {
-                    certificates.iter().try_for_each(|path| self.rename(path))?;
-                    sync(&tls)?;
-                }
+                // Overlayfs cannot rename a directory of a container's image, nor Linux a mount point.
+                Err(Errno::EXDEV | Errno::EBUSY) => one_by_one()?,
                 result => result.map_err(|errno| failed(&tls)(errno.into()))?,
             }
         } else {
@@ -115,9 +130,29 @@ impl<'a> Staged<'a> {
     }
 
     fn rename(&self, path: &str) -> Result<(), BundleError> {
-        let target = self.to.join(path);
-        fs::rename(self.at.join(path), &target).map_err(failed(&target))
+        let (staged, target) = (self.at.join(path), self.to.join(path));
+        match fs::rename(&staged, &target) {
+            Err(error) if error.kind() == io::ErrorKind::CrossesDevices => {
+                replace_on_another_mount(&staged, &target)
+            }
+            renamed => renamed.map_err(failed(&target)),
+        }
     }
+}
+
+/// Copies a file beside its target, with its mode and owner, and renames it.
+fn replace_on_another_mount(staged: &Path, target: &Path) -> Result<(), BundleError> {
+    let beside = target.with_file_name(STAGED);
+    let (text, meta) = fs::read_to_string(staged)
+        .and_then(|text| Ok((text, staged.metadata()?)))
+        .map_err(failed(staged))?;
+    // A process that was killed may have left it.
+    drop(fs::remove_file(&beside));
+    let replaced = write(&beside, &text, meta.mode() & 0o777).and_then(|()| {
+        let given = lchown(&beside, Some(meta.uid()), Some(meta.gid()));
+        given.and_then(|()| fs::rename(&beside, target)).map_err(failed(target))
+    });
+    replaced.inspect_err(|_| drop(fs::remove_file(&beside)))
 }
 
 impl Drop for Staged<'_> {

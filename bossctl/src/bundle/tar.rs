@@ -16,9 +16,12 @@ pub(super) fn archive(files: &[(&str, u32, &[u8])]) -> Vec<u8> {
     out
 }
 
-/// Returns the contents of the files by name. Links, directories and duplicate names are errors,
+/// The mode and the content of each file, by name.
+pub(super) type Files = BTreeMap<String, (u32, Vec<u8>)>;
+
+/// Returns the files. Links, directories and duplicate names are errors,
 /// because a bundle never contains them.
-pub(super) fn files(bytes: &[u8]) -> Result<BTreeMap<String, Vec<u8>>, String> {
+pub(super) fn files(bytes: &[u8]) -> Result<Files, String> {
     let mut files = BTreeMap::new();
     let mut rest = bytes;
     loop {
@@ -36,7 +39,9 @@ pub(super) fn files(bytes: &[u8]) -> Result<BTreeMap<String, Vec<u8>>, String> {
         }
         let size = number(&header[124..136]).and_then(|size| usize::try_from(size).ok());
         let size = size.filter(|size| *size <= after.len()).ok_or("it is truncated")?;
-        if files.insert(name.clone(), after[..size].to_vec()).is_some() {
+        let mode = number(&header[100..108]).and_then(|mode| u32::try_from(mode).ok());
+        let mode = mode.ok_or("it is damaged")?;
+        if files.insert(name.clone(), (mode, after[..size].to_vec())).is_some() {
             return Err(format!("it contains {name} twice"));
         }
         rest = after.get(size.next_multiple_of(BLOCK)..).ok_or("it is truncated")?;

@@ -1,7 +1,7 @@
 //! `tar` can read bundles, and a bundle is installed completely or not at all.
 
 use std::fs;
-use std::os::unix::fs::PermissionsExt;
+use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 use std::path::Path;
 use std::process::Command;
 
@@ -19,10 +19,10 @@ fn bundle(config: Option<&str>) -> Bundle {
 
 /// Returns a bundle with all files. The path of one hook is longer than the field of a name.
 fn whole_bundle() -> Bundle {
-    let hooks = [("50-job".to_owned(), "#!/bin/sh\n"), ("x".repeat(100), "notes\n")];
+    let hooks = [("50-job".to_owned(), "#!/bin/sh\n", 0o755), ("x".repeat(100), "notes\n", 0o644)];
     Bundle {
         node: Some("[node]\n".to_owned()),
-        hooks: hooks.map(|(name, text)| (name, text.to_owned())).into(),
+        hooks: hooks.map(|(name, text, mode)| (name, HookFile::new(text.to_owned(), mode))).into(),
         ..bundle(Some("[cluster]\n"))
     }
 }
@@ -199,6 +199,49 @@ fn the_files_of_several_clusters_are_installed_together_or_not_at_all() {
     assert_eq!(modes(&db), modes(&web));
     let mode_of = |name: &str| modes(&web).into_iter().find(|(it, _)| it == name).map(|it| it.1);
     assert_eq!((mode_of("hooks.d/50-job"), mode_of("node.toml")), (Some(0o755), Some(0o644)));
+}
+
+#[test]
+fn directories_that_are_links_to_another_file_system_stay_so() {
+    let home = tempfile::tempdir().expect("a directory");
+    let other = tempfile::tempdir_in("/dev/shm").expect("a directory");
+    for name in ["tls", "hooks.d"] {
+        fs::create_dir(other.path().join(name)).expect("ours");
+        symlink(other.path().join(name), home.path().join(name)).expect("ours");
+    }
+    fs::write(other.path().join("tls/.bundle.new"), "left by a crash").expect("ours");
+    fs::create_dir(other.path().join("tls/lost+found")).expect("ours");
+    for key in ["key\n", "another\n"] {
+        let made = Bundle { key: key.to_owned(), ..whole_bundle() };
+        install(&made, home.path(), true).expect("installed");
+        assert_eq!(fs::read_to_string(other.path().join("tls/node.key")).expect("there"), key);
+    }
+    let modes = modes(other.path());
+    assert!(modes.contains(&("tls/node.key".to_owned(), 0o600)), "{modes:?}");
+    assert!(modes.contains(&("hooks.d/50-job".to_owned(), 0o755)), "{modes:?}");
+    assert_eq!(modes.len(), 8, "{modes:?}");
+}
+
+#[test]
+fn only_force_switches_a_hook_on_or_off() {
+    let home = tempfile::tempdir().expect("a directory");
+    let with = |mode| Bundle {
+        hooks: [("50-job".to_owned(), HookFile::new("#!/bin/sh\n".to_owned(), mode))].into(),
+        ..bundle(None)
+    };
+    install(&with(0o755), home.path(), false).expect("installed");
+    let told = install(&with(0o644), home.path(), false).expect_err("it would not run").to_string();
+    assert!(told.contains("50-job already exists"), "{told}");
+}
+
+#[test]
+fn another_file_beside_the_certificates_stays_the_same_file() {
+    let home = tempfile::tempdir().expect("a directory");
+    let (made, own) = (bundle(None), home.path().join("tls/keep.txt"));
+    install(&made, home.path(), false).expect("installed");
+    let before = fs::File::create(&own).expect("ours");
+    install(&made, home.path(), false).expect("installed");
+    assert_eq!(own.metadata().expect("kept").ino(), before.metadata().expect("open").ino());
 }
 
 #[test]

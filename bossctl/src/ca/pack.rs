@@ -15,7 +15,7 @@ use super::{
     say,
 };
 use crate::bundle::{Archive, Bundle, is_hook, is_no_member, refuse_wrong};
-use crate::cluster_files::{ClusterFiles, read_clusters};
+use crate::cluster_files::{ClusterFiles, hook_remarks, read_clusters};
 
 /// What a bundle is to contain besides the certificates.
 #[derive(Clone, Copy, Debug, Default)]
@@ -46,10 +46,13 @@ pub fn issue_bundle(
     refuse_to_overwrite(&[file])?;
     let several = clusters.len() > 1;
     let (mut archive, mut issued, mut left_out) = (Archive::default(), Vec::new(), Vec::new());
+    let mut remarks = Vec::new();
     for cluster in clusters {
         match pack(request, &cluster) {
             Ok((identity, bundle)) => {
                 issued.push(identity.to_string());
+                let with_hooks = cluster.files.filter(|_| content.config.is_some_and(Path::is_dir));
+                remarks.extend(with_hooks.iter().flat_map(|(_, config)| hook_remarks(config)));
                 archive.clusters.insert(cluster.name, bundle);
             }
             Err(error) if several && is_no_member(&error) => {
@@ -80,7 +83,7 @@ pub fn issue_bundle(
              Then remove all copies, because they contain the private key of {node}.\n",
             issued.join(" and "),
             file.display(),
-            left_out.collect::<String>(),
+            left_out.chain(remarks).collect::<String>(),
         ),
     )
 }
@@ -206,6 +209,7 @@ fn certificate_in(text: &str) -> Option<Pem> {
 mod tests {
     use super::*;
     use crate::ca::{init, init_all};
+    use crate::cluster_files::HookFile;
 
     #[test]
     fn a_bundle_is_for_its_node_and_a_mixed_one_is_refused() {
@@ -253,7 +257,7 @@ mod tests {
                 nodes: ["alpha", "beta"]
                     .map(|node| (node.to_owned(), format!("[node]\nname = \"{node}\"\n")))
                     .into(),
-                hooks: [("50-job".to_owned(), "#!/bin/sh\n".to_owned())].into(),
+                hooks: [("50-job".to_owned(), HookFile::program("#!/bin/sh\n".to_owned()))].into(),
             };
             files.write(&config.join(name)).expect("written");
         }

@@ -180,7 +180,7 @@ fn next_steps(import: &Import, written: &[PathBuf], page: &mut ReportPage) {
 fn to_fill_in(cluster: &ImportedCluster, directory: &Path) -> Vec<String> {
     let files = &cluster.files;
     let nodes = files.nodes.iter().map(|(name, text)| (format!("nodes/{name}.toml"), text));
-    let hooks = files.hooks.iter().map(|(name, text)| (format!("hooks.d/{name}"), text));
+    let hooks = files.hooks.iter().map(|(name, hook)| (format!("hooks.d/{name}"), &hook.text));
     let all = std::iter::once(("cluster.toml".to_owned(), &files.config)).chain(nodes).chain(hooks);
     let mut found = Vec::new();
     for (name, text) in all {

@@ -1,6 +1,6 @@
 //! Reads the files of the command line: one server for each, or one for each name after an `@`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use control::identity::{NameOf, check_name};
@@ -128,9 +128,23 @@ pub fn read_all(given: &[Given], host: &dyn Host) -> Result<Vec<Source>, ImportE
     for one in given {
         passwords.merge(one.tree(one.name.as_deref().unwrap_or(UNKNOWN))?.passwords);
     }
-    let mut sources = Vec::new();
+    let (mut sources, mut first_readers) = (Vec::new(), BTreeMap::new());
     for one in given {
-        sources.extend(one.sources(host, given.len() == 1, &passwords)?);
+        let mut read = one.sources(host, given.len() == 1, &passwords)?;
+        let main = one.path.canonicalize().unwrap_or_else(|_| one.path.clone());
+        for Source { server, .. } in &mut read {
+            let places = server.instances.iter().map(|instance| instance.at.clone());
+            let is_shared =
+                |at: &Place| *first_readers.entry(at.clone()).or_insert(main.clone()) != main;
+            let shared: Vec<_> = places.filter(is_shared).collect();
+            if !shared.is_empty() {
+                let text = "The files of several servers include this instance from the same file. If \
+                            each server has its own, copy the files of each one into a directory of its \
+                            own, and import again.";
+                server.findings.push(Finding::new(Kind::New, text, shared));
+            }
+        }
+        sources.extend(read);
     }
     Ok(sources)
 }
@@ -217,6 +231,24 @@ mod tests {
         assert_eq!(given(&home.path().display().to_string()), (None, file.clone()));
         let named = format!("lb1={}", home.path().display());
         assert_eq!(given(&named), (Some("lb1".to_owned()), file));
+    }
+
+    #[test]
+    fn two_servers_that_include_the_same_instance_are_told() {
+        let home = tempfile::tempdir().expect("a directory");
+        let write = |name, text| std::fs::write(home.path().join(name), text).expect("ours");
+        write("vip.inc", "vrrp_instance VI_1 {\ninterface eth0\nvirtual_router_id 51\n}\n");
+        write("a.conf", "include vip.inc\n");
+        write("b.conf", "include vip.inc\n");
+        let is_told = |files: [&str; 2]| {
+            let given = files.map(|file| Given { name: None, path: home.path().join(file) });
+            let sources =
+                read_all(&given, &crate::import::host::Machine::new(Vec::new())).expect("read");
+            let mut findings = sources.iter().flat_map(|it| &it.server.findings);
+            findings.any(|it| it.text.contains("from the same file"))
+        };
+        assert!(is_told(["a.conf", "b.conf"]));
+        assert!(!is_told(["a.conf", "a.conf"]), "that file is for both on purpose");
     }
 
     #[test]

@@ -112,9 +112,9 @@ impl From<BundleError> for JoinError {
         match error {
             BundleError::Read { path, source } => Self::Read { path, source },
             BundleError::Write { path, source } => Self::Write { path, source },
-            BundleError::Exists { path, .. } | BundleError::NoBundle { path, .. } => {
-                Self::Exists { path }
-            }
+            BundleError::Exists { path, .. }
+            | BundleError::OtherCluster { path, .. }
+            | BundleError::NoBundle { path, .. } => Self::Exists { path },
         }
     }
 }

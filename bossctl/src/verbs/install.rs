@@ -22,6 +22,8 @@ struct ClusterToInstall {
     to: PathBuf,
     /// There was a certificate before, so bossd may be running.
     had_certificate: bool,
+    /// The node of that certificate, if it is another one.
+    replaces: Option<Identity>,
 }
 
 pub fn install(args: &InstallBundle) -> Result<Exit, Failure> {
@@ -36,6 +38,7 @@ pub fn install(args: &InstallBundle) -> Result<Exit, Failure> {
             let _ = writeln!(told, "  {}", file.display());
         }
     }
+    told.extend(clusters.iter().filter_map(left_behind));
     told.push_str(&another_name(&clusters, &server));
     let _ = writeln!(
         told,
@@ -74,12 +77,45 @@ fn read(args: &InstallBundle, server: &Server) -> Result<Vec<ClusterToInstall>, 
             }
         };
         let had_certificate = to.join("tls/node.crt").exists();
-        clusters.push(ClusterToInstall { identity, bundle, is_instance, to, had_certificate });
+        let replaces = bundle::installed_node(&to).filter(|before| *before != identity);
+        clusters.push(ClusterToInstall {
+            identity,
+            bundle,
+            is_instance,
+            to,
+            had_certificate,
+            replaces,
+        });
     }
     match &args.instance {
         Some(name) if clusters.is_empty() => Err(no_bundle(format!("it has no cluster {name}"))),
         _ => Ok(clusters),
     }
+}
+
+/// Returns a warning if the certificate of another node or cluster was replaced.
+fn left_behind(cluster: &ClusterToInstall) -> Option<String> {
+    let (before, now) = (cluster.replaces.as_ref()?, &cluster.identity);
+    let mut text = format!("That has replaced the key and the certificate of {before}.\n");
+    let mut files = bundle::not_replaced(&cluster.bundle, &cluster.to);
+    if before.cluster() == now.cluster() {
+        // All other files are the same on each server.
+        files.retain(|file| file.ends_with("node.toml"));
+    } else {
+        let _ = writeln!(
+            text,
+            "A hook of {0} that runs for {1} gives the job of {0} a second boss.",
+            before.cluster(),
+            now.cluster()
+        );
+    }
+    if !files.is_empty() {
+        text.push_str("These files are still from that time. Correct or remove them first:\n");
+        for file in files {
+            let _ = writeln!(text, "  {}", file.display());
+        }
+    }
+    Some(text)
 }
 
 /// Returns a remark if bossd would derive another node name from the host name.

@@ -251,6 +251,8 @@ fn bundles(table: &mut Table) {
         done(&format!("ca issue --dir other --bundle {node}.bundle {node}"));
     }
     done("install-bundle --to to alpha.bundle");
+    done("ca init --dir of-db db");
+    done("ca issue --dir of-db --bundle db.bundle alpha");
     let config =
         "[cluster]\nname = \"web\"\n[[member]]\nnmae = \"beta\"\naddress = \"10.0.0.1:26770\"\n";
     fs::write(table.path("cluster.toml"), config).expect("written");
@@ -263,6 +265,7 @@ fn bundles(table: &mut Table) {
         ("BundleError::Read", "install-bundle nowhere.bundle"),
         ("BundleError::NoBundle", "install-bundle no.bundle"),
         ("BundleError::Exists", "install-bundle --to to beta.bundle"),
+        ("BundleError::OtherCluster", "install-bundle --to to db.bundle"),
         ("BundleError::Write", "install-bundle --to /proc/boss alpha.bundle"),
     ] {
         let mut command = table.bossctl(line);

@@ -175,7 +175,7 @@ fn parse_unit(text: &str) -> Result<String, Mistake> {
         let help = "systemctl list-units shows the names, such as \"nginx.service\"";
         return Err(Mistake::new(format!("{} is not the name of a unit", quoted(text)), help));
     }
-    let has_type = text.rsplit_once('.').is_some_and(|(_, suffix)| UNIT_TYPES.contains(&suffix));
+    let has_type = control::names::has_unit_type(text);
     Ok(if has_type { text.to_owned() } else { format!("{text}.service") })
 }
 
@@ -263,19 +263,6 @@ pub(super) fn values(all: &[CheckConfig]) -> [(&'static str, Option<String>); 12
 
 /// The keys that say what to look at.
 const KINDS: [&str; 5] = ["run", "process", "unit", "file", "interface"];
-const UNIT_TYPES: [&str; 11] = [
-    "service",
-    "socket",
-    "target",
-    "timer",
-    "mount",
-    "automount",
-    "path",
-    "slice",
-    "scope",
-    "device",
-    "swap",
-];
 /// As in keepalived.
 const INTERVAL: Span = Span::from_secs(1);
 /// More looks would only cost processor time.

@@ -8,7 +8,7 @@ use keepalived_conf::finding::Kind;
 use keepalived_conf::model::{Address, Preferred};
 
 use super::findings::{Findings, quoted};
-use super::jobs::Job;
+use super::jobs::{Job, Share};
 use super::members::Known;
 use super::names::interface_name;
 use super::toml::Section;
@@ -170,7 +170,10 @@ fn tell_link_local(job: &Job<'_>, findings: &mut Findings) {
 
 /// Gives an address to the servers whose files do not have it.
 fn complete(address: &mut Virtual, job: &Job<'_>, findings: &mut Findings) {
-    let Some(usual) = address.spots.iter().flatten().next().cloned() else { return };
+    let mut known = address.spots.iter().zip(&job.shares);
+    let Some((usual, from)) = known.find_map(|(spot, share)| Some((spot.clone()?, share))) else {
+        return;
+    };
     for (spot, share) in address.spots.iter_mut().zip(&job.shares) {
         if spot.is_none() {
             let text = format!(
@@ -178,12 +181,26 @@ fn complete(address: &mut Virtual, job: &Job<'_>, findings: &mut Findings) {
                 address.ip, share.site.name
             );
             findings.add(Kind::New, text, [share.instances[0].at.clone()]);
-            *spot = Some(usual.clone());
+            *spot = Some(usual.on_other_server(from, share));
         }
     }
 }
 
 impl Spot {
+    /// An address on the interface of its instance goes to the interface of the other server's instance.
+    fn on_other_server(&self, from: &Share<'_>, to: &Share<'_>) -> Self {
+        let name = |share: &Share<'_>| {
+            share.instances[0].interface.as_ref().map(|it| interface_name(&it.value))
+        };
+        match (name(from), name(to)) {
+            (Some(old), Some(new)) if self.interface.as_ref() == Some(&old) => {
+                let label = self.label.as_ref().map(|label| label.replacen(&old, &new, 1));
+                Self { interface: Some(new), label: label.filter(|it| it.len() <= LONGEST_LABEL) }
+            }
+            _ => self.clone(),
+        }
+    }
+
     fn of(address: &Address, findings: &mut Findings) -> Self {
         let fits = |label: &String| address.ip.is_ipv4() && label.len() <= LONGEST_LABEL;
         let label = address.label.clone().filter(fits);

@@ -1,6 +1,7 @@
 //! What the command line of a script was meant to do. keepalived runs no shell, and finds programs
 //! by their names. boss runs no shell either, but wants full paths.
 
+use control::names::has_unit_type;
 use control::report::TO_FILL_IN;
 use keepalived_conf::words;
 
@@ -51,13 +52,45 @@ pub(super) fn meant(argv: &[String]) -> Vec<String> {
         let finder = (!has_path).then(|| "/usr/bin/env".to_owned());
         return finder.into_iter().chain(argv.iter().cloned()).collect();
     }
+    in_shell(shell_words(argv).join(" "))
+}
+
+/// Like [`meant`], for a command to which more arguments are added when it runs. In a shell, its first
+/// program gets them, as it did from keepalived, or the last one if the first is only a condition.
+pub(super) fn meant_with_arguments(argv: &[String]) -> Vec<String> {
+    let first = argv.first().map_or("", |program| base(program));
+    // keepalived could not run a line that begins with a word of the shell.
+    if !needs_shell(argv) || FIRST_WORDS.contains(&first) {
+        return meant(argv);
+    }
+    let is_condition = ["[", "test", "cd"].contains(&first);
+    let mut words = shell_words(argv);
+    let mut open = 0;
+    let end = words.iter().position(|word| {
+        open = (open + word.matches("$(").count()).saturating_sub(word.matches(')').count());
+        open == 0 && (["|", "||", "&", "&&"].contains(&word.as_str()) || word.ends_with(';'))
+    });
+    match end.filter(|_| !is_condition).map(|end| &mut words[end]) {
+        Some(word) if word.ends_with(';') => word.insert_str(word.len() - 1, " \"$@\""),
+        Some(word) => word.insert_str(0, "\"$@\" "),
+        None => words.push("\"$@\"".to_owned()),
+    }
+    // The shell takes the first argument as its own name.
+    [in_shell(words.join(" ")), vec!["sh".to_owned()]].concat()
+}
+
+/// Returns the words of a command as a shell must get them.
+fn shell_words(argv: &[String]) -> Vec<String> {
     // The last word of `$(pidof haproxy)` has no sign of its own.
     let is_open = argv.iter().any(|word| has_command(word) && !has_space(word));
     let for_shell = |word: &String| {
         if has_space(word) && has_command(word) {
             format!("\"{}\"", word.replace('"', "\\\""))
         } else if !has_space(word)
-            && (is_open || is_for_a_shell(word) || SIGNS.contains(&word.as_str()))
+            && (is_open
+                || is_for_a_shell(word)
+                || is_pattern(word)
+                || SIGNS.contains(&word.as_str()))
         {
             word.clone()
         } else {
@@ -68,7 +101,7 @@ pub(super) fn meant(argv: &[String]) -> Vec<String> {
     let words = argv.iter().enumerate().map(|(index, word)| {
         if secrets.contains(&index) { HIDDEN.to_owned() } else { for_shell(word) }
     });
-    in_shell(words.collect::<Vec<_>>().join(" "))
+    words.collect()
 }
 
 pub(super) fn in_shell(text: String) -> Vec<String> {
@@ -82,11 +115,21 @@ pub(super) fn in_shell(text: String) -> Vec<String> {
 pub(super) fn needs_shell(argv: &[String]) -> bool {
     let Some((program, arguments)) = argv.split_first() else { return false };
     let is_variable = program.split_once('=').is_some_and(|(name, _)| !name.contains('/'));
-    let has_shell = SHELLS.contains(&base(program)) && arguments.iter().any(|word| word == "-c");
+    let text = text_for_a_shell(argv);
+    let mut own = (1..).zip(arguments).filter(|(at, _)| Some(*at) != text);
     is_variable
         || FIRST_WORDS.contains(&program.as_str())
         || is_for_a_shell(program)
-        || !has_shell && arguments.iter().any(|word| is_for_a_shell(word))
+        || own.any(|(_, word)| is_for_a_shell(word))
+}
+
+/// Returns the position of the word that a shell runs, also in `docker exec db sh -ec TEXT`.
+fn text_for_a_shell(argv: &[String]) -> Option<usize> {
+    let after = argv.iter().position(|word| SHELLS.contains(&base(word)))? + 1;
+    let is_option = |word: &&String| word.starts_with('-') || *word == "pipefail";
+    let mut options = argv[after..].iter().take_while(is_option);
+    let count = options.clone().count();
+    options.any(|word| !word.starts_with("--") && word.contains('c')).then_some(after + count)
 }
 
 /// Returns whether a word means something to a shell, and hardly anything else.
@@ -102,6 +145,12 @@ fn is_for_a_shell(word: &str) -> bool {
         || word.ends_with(';')
         || ["&&", "||", ">/", ">&"].iter().any(|part| word.contains(part))
         || after_dollars.any(|next| next.is_ascii_alphabetic() || matches!(next, '_' | '{'))
+}
+
+/// Returns whether a word is a path with `*` or `?`, and has no other sign for a shell.
+fn is_pattern(word: &str) -> bool {
+    let plain = word.replace(['*', '?'], "");
+    word.starts_with('/') && quoted(&plain) == plain
 }
 
 fn has_command(word: &str) -> bool {
@@ -181,8 +230,7 @@ fn service(unit: &str) -> Option<String> {
     if unit.is_empty() || unit.starts_with(['-', '.']) || !unit.chars().all(is_known) {
         return None;
     }
-    let has_type = unit.rsplit_once('.').is_some_and(|(_, kind)| UNIT_TYPES.contains(&kind));
-    Some(if has_type { unit.to_owned() } else { format!("{unit}.service") })
+    Some(if has_unit_type(unit) { unit.to_owned() } else { format!("{unit}.service") })
 }
 
 /// Replaces arguments that have a password by what an operator must write there.
@@ -220,7 +268,6 @@ const SIGNS: [&str; 9] = ["!", "[", "]", "[[", "]]", "{", "}", "(", ")"];
 const FOR_BASH: [&str; 4] = ["/dev/tcp/", "/dev/udp/", "[[", "&>"];
 /// How many commands can be inside of each other.
 const DEEPEST: usize = 4;
-const UNIT_TYPES: [&str; 6] = ["service", "socket", "target", "timer", "mount", "path"];
 
 #[cfg(test)]
 mod tests {
@@ -253,6 +300,8 @@ mod tests {
             let unit = Look::Unit("haproxy.service".to_owned());
             assert_eq!(Look::of(&argv(line)), unit, "{line}");
         }
+        let unit = Look::Unit("data.automount".to_owned());
+        assert_eq!(Look::of(&argv("systemctl is-active data.automount")), unit);
     }
 
     #[test]
@@ -263,6 +312,8 @@ mod tests {
             ("killall haproxy", &["/usr/bin/env", "killall", "haproxy"]),
             ("/x.sh 'to all' http://a/?b&c", &["/x.sh", "to all", "http://a/?b&c"]),
             ("/usr/bin/awk '{print $1}' /x", &["/usr/bin/awk", "{print $1}", "/x"]),
+            ("/bin/bash -ec 's=$(/a); test $s'", &["/bin/bash", "-ec", "s=$(/a); test $s"]),
+            ("/d exec db sh -c 'test $(/a)'", &["/d", "exec", "db", "sh", "-c", "test $(/a)"]),
             ("/usr/bin/[ -e /x ]", &["/usr/bin/[", "-e", "/x", "]"]),
         ] {
             let wanted = wanted.iter().map(|word| (*word).to_owned()).collect();
@@ -282,10 +333,32 @@ mod tests {
             ("test $(pgrep -c nginx) -gt 1", "/bin/sh", "test $(pgrep -c nginx) -gt 1"),
             ("</dev/tcp/127.0.0.1/80", "/bin/bash", "</dev/tcp/127.0.0.1/80"),
             ("/a; /b", "/bin/sh", "/a; /b"),
+            ("sudo bash /x.sh | grep -c OK", "/bin/sh", "sudo bash /x.sh | grep -c OK"),
+            ("/d sh -c ready | grep -q yes", "/bin/sh", "/d sh -c ready | grep -q yes"),
+            ("/a | sh -c read", "/bin/sh", "/a | sh -c read"),
+            ("ls /run/*.pid a* >/dev/null", "/bin/sh", "ls /run/*.pid 'a*' >/dev/null"),
         ] {
             let wanted = [shell, "-c", text].map(str::to_owned).to_vec();
             assert!(needs_shell(&argv(line)), "{line}");
             assert_eq!(Look::of(&argv(line)), Look::Run(wanted), "{line}");
+        }
+    }
+
+    #[test]
+    fn the_first_program_gets_added_arguments_also_through_a_shell() {
+        for (line, wanted) in [
+            ("/bin/echo a", "a VI_1 MASTER\n"),
+            ("/bin/echo a 2>/dev/null", "a VI_1 MASTER\n"),
+            ("/bin/echo a | /bin/cat", "a VI_1 MASTER\n"),
+            ("[ -e /dev/null ] && /bin/echo a", "a VI_1 MASTER\n"),
+            ("( /bin/echo a ) 2>/dev/null", "a\n"),
+            ("/bin/echo a; /bin/echo b", "a VI_1 MASTER\nb\n"),
+            ("/bin/echo $(/bin/echo a | /bin/cat) && /bin/echo b", "a VI_1 MASTER\nb\n"),
+        ] {
+            let meant = meant_with_arguments(&argv(line));
+            let mut command = std::process::Command::new(&meant[0]);
+            let output = command.args(&meant[1..]).args(["VI_1", "MASTER"]).output().expect(line);
+            assert_eq!(String::from_utf8_lossy(&output.stdout), wanted, "{meant:?}");
         }
     }
 

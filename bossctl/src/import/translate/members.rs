@@ -122,6 +122,28 @@ pub(super) fn of(
         others.clear();
         why = Unknown::OneOfThePeers;
     }
+    tell_same_address(job, &own, findings);
+    let names_all = |share: &Share<'_>| leading(share).peers.len() + 1 == own.len();
+    if known.len() == own.len() && job.shares.iter().all(names_all) {
+        for ip in others.drain(..) {
+            let text = format!(
+                "{ip} is not the own address in any file, but each file has as many peers as there \
+                 are other files. So it counts as another address of one of these servers, as behind \
+                 NAT. If the others reach that server only there, write it as the `address` of the \
+                 member, and the server's own one as `listen` in its file in nodes."
+            );
+            findings.add(Kind::New, text, peers.get(&ip).map(|peer| peer.at.clone()));
+        }
+    }
+    let is_peer = |share: &Share<'_>, ip| leading(share).peers.iter().any(|it| it.value == ip);
+    for ip in others.iter().filter(|ip| !job.shares.iter().all(|share| is_peer(share, **ip))) {
+        let text = format!(
+            "Only some files have the peer {ip}, which is now a member. If it is a second address \
+             of another member, remove it and its file in nodes: a vote that never answers can cost \
+             the majority."
+        );
+        findings.add(Kind::New, text, peers.get(ip).map(|peer| peer.at.clone()));
+    }
     let of_files = job.shares.iter().zip(own).map(|(share, own)| {
         let written = leading(share).own_address.as_ref();
         let why = if written.is_some() { Unknown::LinkLocal } else { why };
@@ -162,6 +184,23 @@ pub(super) fn of(
     tell_mixed_priorities(job, findings);
     tell_priorities(job, &members, findings);
     members
+}
+
+/// A file that was copied from another server can still have the address of that one.
+fn tell_same_address(job: &Job<'_>, own: &[Option<IpAddr>], findings: &mut Findings) {
+    for (share, ip) in job.shares.iter().zip(own) {
+        if let Some(ip) = ip.filter(|_| own.iter().filter(|other| *other == ip).count() > 1) {
+            let text = format!(
+                "Several files have {ip} as their own address, and bossd refuses that. Correct \
+                 `unicast_src_ip` and `unicast_peer`, and import again."
+            );
+            findings.add(
+                Kind::New,
+                text,
+                leading(share).own_address.iter().map(|it| it.at.clone()),
+            );
+        }
+    }
 }
 
 /// Returns the instance that names most peers. With one for IPv4 and one for IPv6, each peer would

@@ -41,7 +41,7 @@ use toml::Section;
 
 use super::host::Host;
 use super::plan::{Import, ImportedCluster, Source};
-use crate::cluster_files::ClusterFiles;
+use crate::cluster_files::{ClusterFiles, HookFile};
 
 /// Returns the clusters with their files, and what an operator should know. There is no cluster if
 /// the servers have nothing in common.
@@ -116,12 +116,13 @@ fn node(member: &Known, own: Vec<Section>) -> (String, String) {
     (member.name.clone(), toml::file(&format!("Only for {}.", member.name), &sections))
 }
 
-fn hooks(job: &Job<'_>, host: &dyn Host, findings: &mut Findings) -> BTreeMap<String, String> {
+fn hooks(job: &Job<'_>, host: &dyn Host, findings: &mut Findings) -> BTreeMap<String, HookFile> {
     let scripts = scripts::hook(job, host, findings);
     let routes = routes::hook(job, findings).map(|text| (routes::NAME.to_owned(), text));
     let sync = balancing::sync_hook(job, findings);
     let sync = sync.map(|text| (balancing::SYNC_HOOK.to_owned(), text));
-    [scripts, routes, sync].into_iter().flatten().collect()
+    let hooks = [scripts, routes, sync].into_iter().flatten();
+    hooks.map(|(name, text)| (name, HookFile::program(text))).collect()
 }
 
 fn distinct(names: impl Iterator<Item = String>) -> Vec<String> {

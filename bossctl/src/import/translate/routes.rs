@@ -25,6 +25,14 @@ pub(super) fn hook(job: &Job<'_>, findings: &mut Findings) -> Option<String> {
          one is removed meanwhile, as by `ip link set down`."
     );
     findings.add(Kind::New, told, places);
+    let routes = job.instances().flat_map(|it| &it.routes);
+    for route in routes.filter(|route| route.words.iter().any(|word| word == "or")) {
+        let told = format!(
+            "The hook {NAME} sets this route without the gateway after `or`. For both, write \
+             `nexthop via` before each one there."
+        );
+        findings.add(Kind::Lost, told, [route.at.clone()]);
+    }
     Some(text)
 }
 
@@ -116,6 +124,10 @@ impl RouteOrRule {
             match word.as_str() {
                 "inet" | "inet6" => {}
                 option if ignored.contains(&option) => drop(given.next()),
+                "default6" => {
+                    is_ipv6 = true;
+                    words.push("default".to_owned());
+                }
                 "gw" => words.push("via".to_owned()),
                 "no_track" => dropped.push(word.clone()),
                 "or" | "track_group" => {

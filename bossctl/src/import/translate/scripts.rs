@@ -6,7 +6,7 @@ use keepalived_conf::finding::Kind;
 use keepalived_conf::model::{Command, Fifo, Scripts};
 use keepalived_conf::place::Place;
 
-use super::commands::{joined, meant, quoted};
+use super::commands::{joined, meant, meant_with_arguments, quoted};
 use super::findings::Findings;
 use super::hook::{self, all_are_tried, all_must_succeed};
 use super::jobs::{Job, Share};
@@ -46,9 +46,10 @@ pub(super) fn sections(
         for caller in callers(share) {
             let scripts = if has_addresses { caller.keys() } else { Vec::new() };
             places.extend(scripts.iter().map(|(_, command)| command.at.clone()));
-            let scripts = scripts
-                .into_iter()
-                .map(|(key, command)| (key, Script::of(command, share, host, findings)));
+            let scripts = scripts.into_iter().map(|(key, command)| {
+                let how = if key == "notify" { meant_with_arguments } else { meant };
+                (key, Script::of(command, how, share, host, findings))
+            });
             let scripts: Vec<_> = scripts.collect();
             let pipe = share.site.server.fifos.first();
             if scripts.is_empty() && pipe.is_none() {
@@ -60,7 +61,9 @@ pub(super) fn sections(
             let section = with_scripts(caller.section(), scripts);
             let is_reader = reads_pipes && sections.is_empty();
             let reader = pipe.and_then(|pipe| pipe.reader.as_ref()).filter(|_| is_reader);
-            let reader = reader.map(|reader| Script::of(reader, share, host, findings).value());
+            let reader = reader.map(|reader| {
+                Script::of(reader, meant_with_arguments, share, host, findings).value()
+            });
             let section = section.with_some("notify-fifo", pipe.map(|pipe| pipe.path.clone()));
             sections.push(section.with_some("notify-fifo-script", reader));
         }
@@ -161,9 +164,18 @@ impl<'s> Caller<'s> {
     }
 }
 
+/// Makes the command that was meant out of the words of a script.
+type Meaning = fn(&[String]) -> Vec<String>;
+
 impl Script {
-    fn of(command: &Command, share: &Share<'_>, host: &dyn Host, findings: &mut Findings) -> Self {
-        let argv = meant(&programs::read(command, None, share.site, host, findings));
+    fn of(
+        command: &Command,
+        how: Meaning,
+        share: &Share<'_>,
+        host: &dyn Host,
+        findings: &mut Findings,
+    ) -> Self {
+        let argv = how(&programs::read(command, None, share.site, host, findings));
         let user = programs::user(command, share.site, host, findings);
         if secrets::find(&argv).is_empty() {
             return Self { run: joined(&argv), user };
@@ -227,10 +239,10 @@ fn hook_of(share: &Share<'_>, host: &dyn Host, findings: &mut Findings) -> Optio
     let mut lines = |state: &str, choose: fn(&Scripts) -> Option<&Command>| {
         let mut lines = Vec::new();
         for Caller { word, name, scripts, .. } in &callers {
-            let own = choose(scripts).map(|command| line(command, share, host, findings));
+            let own = choose(scripts).map(|command| line(command, meant, share, host, findings));
             let general = scripts.any.as_ref().filter(|_| !state.is_empty());
             let general = general.map(|command| {
-                let line = line(command, share, host, findings);
+                let line = line(command, meant_with_arguments, share, host, findings);
                 let priority = if *word == "GROUP" { "0" } else { "\"$BOSS_PRIORITY\"" };
                 format!("{line} {word} {} {state} {priority}", quoted(name))
             });
@@ -271,8 +283,14 @@ fn is_new(command: &Command, scripts: &Scripts) -> bool {
 }
 
 /// Returns the line of a hook that runs a script as its user.
-fn line(command: &Command, share: &Share<'_>, host: &dyn Host, findings: &mut Findings) -> String {
-    let Script { run, user } = Script::of(command, share, host, findings);
+fn line(
+    command: &Command,
+    how: Meaning,
+    share: &Share<'_>,
+    host: &dyn Host,
+    findings: &mut Findings,
+) -> String {
+    let Script { run, user } = Script::of(command, how, share, host, findings);
     if run.starts_with(TO_FILL_IN) {
         return format!("{{ echo {} >&2; false; }}", quoted(&run));
     }

@@ -139,3 +139,16 @@ fn words_without_a_key_are_told() {
     let wanted = "address = [\"192.0.2.10\"]\ninterface = \"eth0\"\nlabel = \"eth0:1\"";
     assert_eq!(sections(&found), [wanted]);
 }
+
+#[test]
+fn an_address_that_one_file_lacks_goes_to_the_interface_of_that_server() {
+    let mut first = instance("VI_1", 51, 150, &["192.0.2.10", "192.0.2.11"]);
+    first.addresses[1].label = Some("eth0:1".to_owned());
+    let mut second = instance("VI_1", 51, 100, &["192.0.2.10"]);
+    second.interface = Some(given("ens3".to_owned()));
+    second.addresses[0].interface = Some("ens3".to_owned());
+    let found = import([server(vec![first]), server(vec![second])]);
+    let own = &found.clusters[0].files.nodes["server-2"];
+    assert!(own.contains("192.0.2.11") && own.contains("label = \"ens3:1\""), "{own}");
+    assert!(!own.contains("eth0") && !found.config().contains("eth0"), "{own}");
+}

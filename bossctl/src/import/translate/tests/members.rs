@@ -204,3 +204,31 @@ fn a_takeover_that_was_faster_is_told_with_the_profile_that_keeps_up() {
     assert!(!advert(1000).config().contains("[timing]\n"));
     assert!(advert(2000).tells(Kind::Note, "keepalived needed up to 7.1 s"));
 }
+
+#[test]
+fn two_servers_behind_nat_stay_two() {
+    let found = import([
+        unicast("10.0.0.1", &["203.0.113.2"], 2),
+        unicast("10.0.1.2", &["203.0.113.1"], 2),
+    ]);
+    assert_eq!(found.clusters[0].members.len(), 2);
+    assert!(found.tells(Kind::New, "203.0.113.1 is not the own address in any file"));
+}
+
+#[test]
+fn a_peer_that_may_be_a_second_address_and_a_copied_own_address_are_told() {
+    let with = |third: [&str; 2]| {
+        import([
+            unicast("10.0.0.1", &["10.0.0.2", third[0]], 2),
+            unicast("10.0.0.2", &["10.0.0.1", third[1]], 2),
+        ])
+    };
+    assert!(
+        with(["10.1.0.2", "10.1.0.1"]).tells(Kind::New, "Only some files have the peer 10.1.0.2")
+    );
+    assert!(!with(["10.0.0.3", "10.0.0.3"]).tells(Kind::New, "Only some files"));
+    let mut copied = unicast("10.0.0.1", &["10.0.0.2"], 2);
+    copied.instances[0].priority = 90;
+    let found = import([unicast("10.0.0.1", &["10.0.0.2"], 2), copied]);
+    assert!(found.tells(Kind::New, "Several files have 10.0.0.1 as their own address"));
+}

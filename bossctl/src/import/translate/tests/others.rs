@@ -61,7 +61,7 @@ fn mirrored_connections_are_a_hook_that_can_be_enabled() {
     assert!(without.clusters[0].files.hooks.is_empty());
     let balancing = vec![block("virtual_server 192.0.2.10 80", Vec::new())];
     let found = import([Server { others, balancing, ..with_address() }]);
-    let hook = &found.clusters[0].files.hooks["70-ipvs-sync.disabled"];
+    let hook = &found.clusters[0].files.hooks["70-ipvs-sync.disabled"].text;
     let start = "ipvsadm --start-daemon master --mcast-interface eth0 --syncid 51\n";
     assert!(hook.contains(start), "{hook}");
     assert!(found.tells(Kind::Lost, "The hook 70-ipvs-sync.disabled does it too"));

@@ -20,7 +20,7 @@ fn as_user(line: &str, name: &str, group: Option<&str>) -> Command {
 fn hook(import: &Import) -> (&str, &str) {
     let hooks = &import.clusters[0].files.hooks;
     assert_eq!(hooks.len(), 1, "{hooks:?}");
-    let (name, text) = hooks.first_key_value().expect("one");
+    let (name, text) = hooks.first_key_value().map(|(name, it)| (name, &it.text)).expect("one");
     (name, text)
 }
 
@@ -298,4 +298,27 @@ fn a_space_in_the_path_of_a_script_is_kept_if_only_that_file_exists() {
     assert!(split.tells(Kind::New, "write that as one word"));
     let whole = check(vec![("/etc/chk smtp.sh", "exit 0")]);
     assert!(whole.config().contains("run = [\"/etc/chk smtp.sh\"]\n"), "{}", whole.config());
+}
+
+#[test]
+fn a_default_route_for_ipv6_is_set_and_a_second_gateway_is_told_as_lost() {
+    let mut one = instance("VI_1", 51, 100, &["192.0.2.10"]);
+    let routes = ["default6 dev eth0", "203.0.113.0/25 via 192.0.2.1 or 192.0.2.2"];
+    one.routes = routes.map(statement).to_vec();
+    let found = import([server(vec![one])]);
+    assert!(hook(&found).1.contains("ip -6 route prepend proto 18 default dev eth0"));
+    assert!(found.tells(Kind::Lost, "without the gateway after `or`"));
+}
+
+#[test]
+fn a_general_script_with_a_shell_gets_the_state() {
+    let imported = |addresses| {
+        let mut one = instance("VI_1", 51, 100, addresses);
+        one.scripts.any = Some(command("/n.sh >>/tmp/log"));
+        import([server(vec![one])])
+    };
+    let wanted = r#"/bin/sh -c '/n.sh >>/tmp/log "$@"' sh"#;
+    let config = imported(&["192.0.2.10"]).config().replace("\\\"", "\"");
+    assert!(config.contains(wanted), "{config}");
+    assert!(hook(&imported(&[])).1.contains(&format!("{wanted} INSTANCE VI_1 MASTER")));
 }
