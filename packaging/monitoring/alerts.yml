@@ -27,7 +27,8 @@ groups:
           summary: '{{ $value }} servers of the cluster {{ $labels.cluster }} are boss'
           description: >-
             If these are several clusters, give each its own label "cluster" in prometheus.yml. If
-            not, stop bossd on the server with the lower boss_epoch.
+            not, stop bossd on the server that has started a cluster by mistake, as from a backup, even
+            if its epoch is higher. After force-new-cluster, stop it on the old servers.
           runbook: 'man boss-runbook, A lost majority'
 
       - alert: BossUnsafe
