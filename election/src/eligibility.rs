@@ -24,6 +24,8 @@ pub enum Ineligible {
     Disk,
     /// The cluster knows another incarnation of it.
     OtherIncarnation,
+    /// M8: its state directory is from a backup.
+    Outdated,
     /// H3: one of its checks fails.
     Ill,
     /// H3: one of its checks has had no result yet.
@@ -62,6 +64,8 @@ impl Node {
             Some(Ineligible::Disk)
         } else if !self.counts() {
             Some(Ineligible::OtherIncarnation)
+        } else if self.lost_version().is_some() {
+            Some(Ineligible::Outdated)
         } else {
             None
         }
@@ -119,6 +123,7 @@ impl fmt::Display for Ineligible {
             Self::OtherIncarnation => {
                 f.write_str("its state directory is not the one that the cluster knows")
             }
+            Self::Outdated => f.write_str("its state directory is out of date"),
             Self::Ill => f.write_str("one of its checks fails"),
             Self::NoResult => f.write_str("one of its checks has had no result yet"),
         }

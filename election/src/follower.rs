@@ -152,6 +152,7 @@ impl Node {
             && self.phase == Phase::Idle
             && self.executor.is_idle()
             && !self.lacks_lease(now)
+            && self.lost_version().is_none()
     }
 
     /// A1, A2: accepts a cluster state of a term that is not below this node's.

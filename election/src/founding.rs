@@ -24,8 +24,8 @@ const UNSEEN: u64 = 100_000;
 pub(crate) struct Doubts {
     /// The cluster may have started, although this node has no cluster state.
     may_have_started: bool,
-    /// Later voters have replaced those in its cluster state.
-    is_outdated: bool,
+    /// This node has had this version, whose voters have replaced those in its cluster state.
+    later: Option<Version>,
 }
 
 impl Node {
@@ -36,16 +36,22 @@ impl Node {
         self.doubts.may_have_started = !founds;
     }
 
-    /// M8: sets whether this node knows of later voters, beside which those in its cluster state could
-    /// elect a boss. Call this after the start, and whenever the cluster state has changed.
-    pub fn set_outdated(&mut self, is_outdated: bool) {
-        self.doubts.is_outdated = is_outdated;
+    /// M8: sets a version that was on this node's disk, if the voters in its present state could elect a
+    /// boss beside those of that version. Call this after the start, and when the cluster state changes.
+    pub fn set_outdated(&mut self, later: Option<Version>) {
+        self.doubts.later = later;
+    }
+
+    /// M8: returns the version that this node has lost with a restored state directory.
+    pub(crate) fn lost_version(&self) -> Option<Version> {
+        self.doubts.later.filter(|later| *later > self.hard.state.version)
     }
 
     /// M8: returns whether this node does not campaign, and votes only for a newer cluster state.
     pub(crate) fn holds_back(&self) -> bool {
         let has_lost_state = self.doubts.may_have_started && self.hard.state.is_unborn();
-        (has_lost_state || self.doubts.is_outdated) && !self.sabotage.is(Mutant::M8FoundsAnother)
+        (has_lost_state || self.lost_version().is_some())
+            && !self.sabotage.is(Mutant::M8FoundsAnother)
     }
 
     /// M7: replaces the cluster state by one in which this node is the only member. Its term is at
@@ -63,10 +69,14 @@ impl Node {
             returns_as: None,
             ..member.clone()
         };
-        let term = Term(self.proposed_term().0.saturating_add(UNSEEN)).max(least);
+        let lost = self.lost_version().unwrap_or_default();
+        let term = Term(self.proposed_term().max(lost.term).0.saturating_add(UNSEEN)).max(least);
         let before = &self.hard.state;
         let mut state = ClusterState {
-            version: Version { term, index: before.version.index.saturating_add(UNSEEN) },
+            version: Version {
+                term,
+                index: before.version.index.max(lost.index).saturating_add(UNSEEN),
+            },
             members: Members::new([(self.me.clone(), me)]).expect("one voter is a valid list"),
             stay: false,
             claim: self.unseen_claim(),
@@ -118,11 +128,6 @@ impl Node {
             );
             return refused(why);
         }
-        if self.doubts.is_outdated {
-            return refused(format!(
-                "the state directory of {me} is out of date: `bossctl status` there says what to do first"
-            ));
-        }
         let Some(member) = state.members.find(me) else {
             return refused(format!("{me} is not a member of the cluster any more"));
         };
@@ -130,7 +135,9 @@ impl Node {
             let why = format!("{me} is a witness, which never becomes boss. Use a voter");
             return refused(why);
         }
-        if self.counts() && self.durable.state.members.iter().map(|(name, _)| name).eq([me]) {
+        let is_outdated = self.lost_version().is_some();
+        let is_alone = self.durable.state.members.iter().map(|(name, _)| name).eq([me]);
+        if self.counts() && is_alone && !is_outdated {
             return refused(format!("{me} is the only member already, so nothing was done"));
         }
         if !self.sabotage.is(Mutant::M7FoundsBesideOthers) {
@@ -154,8 +161,10 @@ impl Node {
             }
         }
         // A voter has to have asked the others for a quorum since it started or lost its leader. One whose
-        // state directory is new never asks.
-        let asked = self.campaign.failures > 0 || !member.kind.votes() || !self.counts();
+        // state directory is new or out of date never asks.
+        let has_waited = is_outdated && self.campaign.not_before.over_when_both(now);
+        let asked =
+            self.campaign.failures > 0 || has_waited || !member.kind.votes() || !self.counts();
         if self.promise.runs(now) || !asked {
             return Err(CommandError::TryAgain("this node is still looking for the others"));
         }
@@ -177,7 +186,7 @@ mod tests {
     use crate::hard_state::HardState;
     use crate::id::{ClusterId, Epoch, Incarnation, NodeId};
     use crate::members::Address;
-    use crate::message::{Envelope, Message};
+    use crate::message::{Envelope, Message, VoteKind};
     use crate::moment::Span;
     use crate::node::InitialState;
     use crate::status::Standing;
@@ -290,11 +299,48 @@ mod tests {
         let state = ClusterState { version, claim: Claim::None, ..unborn(&["alpha"]) };
         for is_outdated in [true, false] {
             let mut node = start(Moment::default(), state.clone());
-            node.set_outdated(is_outdated);
+            node.set_outdated(is_outdated.then_some(Version { index: 9, ..version }));
             node.handle_timeout(Moment::default().plus(Span::from_secs(10)));
             assert_eq!(node.standing() == Standing::Follower, is_outdated);
-            let anew = node.may_found_anew(Moment::default()).expect_err("it is alone");
-            assert_eq!(anew.to_string().contains("out of date"), is_outdated, "{anew}");
+            assert_eq!(node.could_take_over(Moment::default()), !is_outdated);
+        }
+    }
+
+    #[test]
+    fn a_node_with_an_outdated_state_founds_above_what_it_has_lost_when_it_has_waited_for_others() {
+        let version = Version { term: Term(3), index: 5 };
+        let state = ClusterState { version, claim: Claim::None, ..unborn(&["alpha"]) };
+        let mut node = start(Moment::default(), state);
+        let lost = Version { term: Term(900_000), index: 800_000 };
+        let after = |seconds| Moment::default().plus(Span::from_secs(seconds));
+        node.set_outdated(Some(lost));
+        node.wait_for_others(after(20));
+        let anew = || Command::FoundAnew { least: Term(9) };
+        node.handle_command(after(10), 1, anew()).expect_err("others may still connect");
+        node.handle_command(after(20), 2, anew()).expect("no other server is known");
+        let founded = node.state().version;
+        assert!(founded.term > lost.term && founded.index > lost.index, "{founded:?}");
+        assert!(!node.holds_back());
+    }
+
+    /// A removed server can be newer than the backup.
+    #[test]
+    fn a_node_with_an_outdated_state_votes_only_for_what_it_would_have_voted_for_before() {
+        let version = |index| Version { term: Term(3), index };
+        let names = ["alpha", "beta", "gamma"];
+        let state = ClusterState { version: version(5), claim: Claim::None, ..unborn(&names) };
+        for (index, is_granted) in [(5, false), (8, false), (9, true)] {
+            let mut node = start(Moment::default(), state.clone());
+            node.set_outdated(Some(version(9)));
+            let request = Envelope {
+                cluster: ClusterId(1),
+                from: NodeId::new("gamma"),
+                incarnation: Incarnation(3),
+                term: Term(4),
+                message: Message::Vote { version: version(index), kind: VoteKind::Normal },
+            };
+            node.handle_message(Moment::default().plus(Span::from_secs(10)), &request);
+            assert_eq!(node.hard.voted_for.is_some(), is_granted, "{index}");
         }
     }
 }

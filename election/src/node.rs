@@ -145,10 +145,11 @@ pub struct Node {
 
 impl Node {
     /// Delays the first campaign of a node that could found a cluster alone. If its state directory was
-    /// lost, its file may lack voters that were added later. They connect within this time.
+    /// lost, its file may lack voters that were added later. They connect within this time. A node whose
+    /// state is out of date waits as long before it can be founded anew.
     pub fn wait_for_others(&mut self, until: Moment) {
         let state = &self.hard.state;
-        if state.is_unborn() && state.members.quorum() == 1 {
+        if state.is_unborn() && state.members.quorum() == 1 || self.lost_version().is_some() {
             self.campaign.not_before = self.campaign.not_before.latest(until);
         }
     }

@@ -143,6 +143,10 @@ impl Node {
         if !newer && !has_vote {
             return Some(Refusal::NoVote);
         }
+        // M8: V3 for the state that this node had before a backup was restored.
+        if let Some(lost) = self.lost_version().filter(|lost| request.version < *lost) {
+            return Some(Refusal::OldVersion(lost));
+        }
         if !self.facts.disk_ok {
             return Some(Refusal::Disk);
         }

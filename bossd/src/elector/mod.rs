@@ -302,12 +302,12 @@ fn assemble(
             seed: seed(),
         },
     );
+    node.set_outdated(own_copy.lost_version(node.state()));
     node.wait_for_others(clock::now().plus(OTHERS_CONNECT));
     if is_unconfirmed {
         node.handle_unconfirmed_state(clock::now());
     }
     node.set_founds(lost_state.is_none());
-    node.set_outdated(own_copy.outdates(node.state()).is_some());
     if config.node.attach == Attach::Follows {
         node.follow_only();
     }

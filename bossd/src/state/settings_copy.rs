@@ -27,7 +27,7 @@ const LONGEST: u64 = 256 * 1024;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LastVoters {
     /// The first version in which this node has seen them.
-    since: Version,
+    pub since: Version,
     /// In the order of the member list.
     pub names: Vec<NodeId>,
 }

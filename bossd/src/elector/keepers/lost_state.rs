@@ -82,7 +82,7 @@ impl Driver {
             self.own_copy.outdates(state)
         };
         self.node.set_founds(why.is_none());
-        self.node.set_outdated(why.is_some() && !state.is_unborn());
+        self.node.set_outdated(self.own_copy.lost_version(state));
         if why == self.holds_back {
             return;
         }

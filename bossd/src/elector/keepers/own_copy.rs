@@ -36,16 +36,20 @@ impl OwnCopy {
         }
     }
 
-    /// Returns what this node waits for if the voters in `state` could elect a boss beside later ones.
+    /// Returns the version of the copy, if the voters in `state` could elect a boss beside its voters.
+    pub(in crate::elector) fn lost_version(&self, state: &ClusterState) -> Option<Version> {
+        Some(self.voters.as_ref().filter(|voters| voters.outdate(state))?.since)
+    }
+
+    /// Returns what this node waits for in that case.
     pub(in crate::elector) fn outdates(&self, state: &ClusterState) -> Option<String> {
         let later = self.voters.as_ref().filter(|voters| voters.outdate(state))?;
         let names: Vec<_> = later.names.iter().map(NodeId::as_str).collect();
         let (names, copy) = (names.join(", "), self.path.display());
         Some(format!(
             "{OUTDATED}, like one from a backup: {copy} says that the voters were {names} later. So it \
-             waits until it reaches their boss. If the others are lost for good and can never \
-             start again, remove that file and a record in a store, restart bossd here, and see \"A lost \
-             majority\" in bossd(8)"
+             waits for a boss with a newer one. If no server has one any more, switch off all other \
+             servers, delete a record in a store, and run `bossctl force-new-cluster` here"
         ))
     }
 }
@@ -68,7 +72,7 @@ impl Driver {
         // An observer that is not a member takes the settings from the members each time.
         let needs_none = state.is_unborn() || node.shadow || node.attach == Attach::Follows;
         // The next start must find the later voters too.
-        if needs_none || copy.outdates(state).is_some() {
+        if needs_none || copy.lost_version(state).is_some() {
             return;
         }
         // The version stays while the voters do, so that a failover writes nothing.

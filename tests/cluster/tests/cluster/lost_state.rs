@@ -151,10 +151,28 @@ fn a_founder_with_the_state_of_its_time_alone_waits_for_the_voters_in_its_copy()
         let told = seen[0].status()?.posture.reasons.concat();
         told.contains("the voters were alpha, beta, gamma later").then_some(())
     });
+    let (_, told) = ctl(&bed, 0, &["explain"]);
+    assert!(told.contains("out of date") && told.contains("no node could become boss"), "{told}");
     bed.set_isolated(0, false);
     all_say(&mut bed, "SAFE", |status| status.posture.level == Level::Safe);
     bed.agree_on(&boss);
     bed.judge(Some(&boss));
+}
+
+#[test]
+fn a_founder_with_the_state_of_its_time_alone_goes_on_with_a_higher_epoch_when_it_is_told() {
+    let (mut bed, before, _) = founder_with_the_state_of_its_time_alone();
+    for index in [3 - before.index, before.index] {
+        stop(&mut bed, index);
+    }
+    bed.start_node(0).expect("started");
+    let found = ["force-new-cluster", "--confirm", "test"];
+    until("a new cluster", || (ctl(&bed, 0, &found).0 == Some(0)).then_some(()));
+    let after = bed.boss();
+    assert!(after.index == 0 && after.epoch > before.epoch, "{after:?} after {before:?}");
+    let is_alone = |text: &String| text.contains(": alpha\n");
+    until("a new copy", || fs::read_to_string(copy(&bed, 0)).ok().filter(is_alone));
+    bed.judge(Some(&after));
 }
 
 #[test]

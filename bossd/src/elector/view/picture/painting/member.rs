@@ -5,6 +5,7 @@ use election::{Health, HoldOffCause, Kind, Member, Moment, NodeId, Snapshot, Spa
 
 use super::VERSION;
 use crate::config::Attach;
+use crate::elector::keepers::own_copy::OUTDATED;
 use crate::elector::orders::members::model_kind;
 use crate::elector::peers::LinkStatus;
 use crate::elector::peers::health::shortened;
@@ -15,6 +16,7 @@ use crate::elector::view::posture::denies_store;
 use crate::elector::view::store_status;
 use crate::elector::view::versions::FIRST;
 use crate::elector::view::votes::{CANNOT_WRITE, OTHER_STATE};
+use crate::ipc::Part;
 
 impl Background {
     /// Returns a member as this node sees it.
@@ -176,6 +178,11 @@ impl Background {
                      `bossctl member remove {name}` and then the command that it prints to undo that"
                 ),
             });
+        }
+        let is_outdated = |alarm: &str| alarm.contains(OUTDATED);
+        let own = self.troubles.get(&Part::State).filter(|_| is_me);
+        if own.is_some_and(|alarm| is_outdated(alarm)) || self.has_alarm(name, is_outdated) {
+            return Some(OUTDATED.to_owned());
         }
         let stores_votes = if is_me {
             snapshot.facts.disk_ok
