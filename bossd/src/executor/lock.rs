@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use nix::errno::Errno;
 use nix::fcntl::{Flock, FlockArg};
+use nix::sys::stat::{major, minor};
 use nix::unistd::Pid;
 use tracing::warn;
 
@@ -143,7 +144,10 @@ enum LockHolder {
 
 impl LockHolder {
     fn of(lock: &Path) -> Self {
-        let text = fs::read_to_string(lock).unwrap_or_default();
+        let written = fs::read_to_string(lock).ok().filter(|text| !text.is_empty());
+        // The file is empty if its disk is full.
+        let by_kernel = || Some(format!("{}\n{}\n", holder_by_kernel(lock)?, own_numbers()));
+        let text = written.or_else(by_kernel).unwrap_or_default();
         let mut lines = text.lines();
         let Some(pid) = lines.next().and_then(|pid| pid.parse().ok()) else { return Self::Unknown };
         if parent::is_dying(Pid::from_raw(pid)) {
@@ -164,6 +168,19 @@ impl LockHolder {
             Err(_) => Self::Unknown,
         }
     }
+}
+
+/// Returns the process that has locked this file, if it can be seen from here.
+fn holder_by_kernel(lock: &Path) -> Option<u32> {
+    let meta = lock.metadata().ok()?;
+    let file = format!("{:02x}:{:02x}:{}", major(meta.dev()), minor(meta.dev()), meta.ino());
+    fs::read_to_string("/proc/locks").ok()?.lines().find_map(|line| {
+        match line.split_whitespace().collect::<Vec<_>>()[..] {
+            [_, "FLOCK", _, _, pid, locked, ..] if locked == file => pid.parse().ok(),
+            _ => None,
+        }
+        .filter(|pid| *pid != 0)
+    })
 }
 
 /// The third line of the lock file, if a clean-up holds it.
@@ -242,6 +259,22 @@ mod tests {
         let waiting = thread::spawn(move || take(&directory).is_ok());
         drop(held);
         assert!(waiting.join().expect("it ended"));
+        drop(clean_up.stdin.take());
+        clean_up.wait().expect("ours");
+    }
+
+    #[test]
+    fn a_clean_up_that_could_not_write_the_lock_file_is_recognized() {
+        // Other file systems may show the kernel another device than `stat`.
+        let home = tempfile::tempdir_in("/dev/shm").expect("a directory");
+        let path = home.path().join("lock");
+        let mut clean_up = std::process::Command::new("flock");
+        clean_up.arg(&path).args(["sh", "-c", "echo; read line", "--clean-up"]);
+        clean_up.stdin(std::process::Stdio::piped()).stdout(std::process::Stdio::piped());
+        let mut clean_up = clean_up.spawn().expect("flock of util-linux");
+        let mut said = clean_up.stdout.take().expect("a pipe");
+        io::Read::read_exact(&mut said, &mut [0]).expect("it has the lock");
+        assert_eq!(LockHolder::of(&path), LockHolder::CleanUp);
         drop(clean_up.stdin.take());
         clean_up.wait().expect("ours");
     }
