@@ -111,9 +111,13 @@ pub(super) async fn daemon(environment: Environment) -> Result<Daemon, ExecutorE
 /// remains of other hooks is added to the `survivors`.
 async fn end_leftovers(config: &Config, scope: LeftoverScope, survivors: &Survivors) -> Leftovers {
     let records = config.node.record_directory();
-    let had_role = Record::of_role(&records).known().is_some();
+    // If the run directory was full, the saved configuration may lack the tasks too.
+    let is_recorded = Record::of_role(&records).known().is_some();
+    let is_only_told = !is_recorded && stand_in::had_role();
+    let had_role = is_recorded || is_only_told;
     let [has_tasks, boss_has_tasks] =
         [TasksOf::Role, TasksOf::Boss].map(|whose| tasks::may_be_left(config, whose));
+    let has_tasks = has_tasks || is_only_told;
     let of_role = async {
         if had_role || has_tasks {
             leftovers::end_tasks_of_role(&config.node.run_directory, had_role, has_tasks).await

@@ -26,6 +26,7 @@ use tokio::sync::oneshot;
 use tracing::warn;
 
 pub(super) use self::executor_start::ExecutorStart;
+pub(super) use self::told::Activity;
 use self::told::{FenceEnd, Told, never_wait};
 use super::Effects;
 use super::clean_up::AfterFailure;
@@ -104,11 +105,12 @@ impl StandIn {
         self.send();
     }
 
-    /// Tells the stand-in whether anything is active. Once nothing was, no process older than this one
+    /// Tells the stand-in what is active. Once nothing was, no process older than this one
     /// matters.
-    pub(super) fn tell_activity(&self, is_active: bool) {
+    pub(super) fn tell_activity(&self, activity: Activity) {
+        let is_at_rest = activity == Activity::default();
         let mut told = self.told();
-        let present = Told { is_active, has_rested: told.has_rested || !is_active, ..*told };
+        let present = Told { activity, has_rested: told.has_rested || is_at_rest, ..*told };
         let before = std::mem::replace(&mut *told, present);
         drop(told);
         if before != present {
@@ -199,12 +201,16 @@ pub fn run(records: &Path, config: &Path, effects: Effects) -> u8 {
     // older.
     let began = ProcStat::of(getppid().as_raw()).began();
     let start = began.map(ExecutorStart::at);
-    let Told { fence_end, has_rested, is_active } = wait_for_the_end(&io::stdin());
+    let Told { fence_end, has_rested, activity } = wait_for_the_end(&io::stdin());
     // This is the only place that sets it.
-    let _ = KNOWN.set(Known { fence_end, start: start.filter(|_| has_rested) });
+    let _ = KNOWN.set(Known {
+        fence_end,
+        had_role: activity.in_role,
+        start: start.filter(|_| has_rested),
+    });
     let (mut pause, after_failure) =
         (BEFORE_ANOTHER, AfterFailure::retry_unless(systemd::is_unit()));
-    if !is_active && !remembered::may_be_active(records) {
+    if activity == Activity::default() && !remembered::may_be_active(records) {
         // Other problems can wait for the next start.
         return sysexits::OK;
     }
@@ -228,6 +234,11 @@ fn is_awaited(file: &Path) -> bool {
 /// In a stand-in, returns when its executor started, if nothing older can be active.
 pub(super) fn executor_start() -> Option<&'static ExecutorStart> {
     KNOWN.get()?.start.as_ref()
+}
+
+/// Returns whether this is a stand-in whose executor had a role.
+pub(super) fn had_role() -> bool {
+    KNOWN.get().is_some_and(|known| known.had_role)
 }
 
 /// In a stand-in, returns when the fence window of `epoch` ends, if the executor had begun its urgent demote.
@@ -282,6 +293,7 @@ async fn end_of(pipe: &impl AsFd, told: &mut Told) {
 /// What a stand-in knows about its executor, when that has ended.
 struct Known {
     fence_end: Option<FenceEnd>,
+    had_role: bool,
     start: Option<ExecutorStart>,
 }
 
@@ -306,7 +318,11 @@ mod tests {
         drop(theirs);
         assert!(!waiting.is_finished());
         let fence_end = Some(FenceEnd { epoch: Epoch(8), end: Moment { boot: 1, raw: u64::MAX } });
-        let last = Told { fence_end, has_rested: true, is_active: true };
+        let last = Told {
+            fence_end,
+            has_rested: true,
+            activity: Activity { as_boss: false, in_role: true },
+        };
         Told::default().send(&copy);
         last.send(&copy);
         drop(copy);

@@ -31,6 +31,7 @@ impl Daemon {
             }
             Stopping::Hooks { .. } | Stopping::Done { .. } => {}
         }
+        self.transitions.repeat_role_record(now);
         if let Some(epoch) = self.transitions.take_ended_role(now) {
             self.tell(ToElector::RoleEnded { epoch });
         }

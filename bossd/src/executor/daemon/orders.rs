@@ -12,6 +12,7 @@ use tracing::{debug, error, warn};
 use super::Daemon;
 use super::stop::Stopping;
 use crate::clock;
+use crate::executor::stand_in::Activity;
 use crate::ipc::{Part, ToElector, reason_text};
 use crate::memory::NotInMemory;
 use crate::{journal, sysexits};
@@ -138,7 +139,8 @@ impl Daemon {
         let is_active = self.has_something_to_give_up();
         self.whole_program.set_needed(clock::now(), is_active);
         if let Some(stand_in) = &self.environment.stand_in {
-            stand_in.tell_activity(is_active);
+            let (as_boss, in_role) = (!self.is_at_rest(), self.transitions.has_role());
+            stand_in.tell_activity(Activity { as_boss, in_role });
         }
     }
 

@@ -15,8 +15,14 @@ pub(super) struct Told {
     pub fence_end: Option<FenceEnd>,
     /// Nothing of an earlier executor is active any more.
     pub has_rested: bool,
-    /// The executor has effects of the boss or a role, even if the run directory has no record of them.
-    pub is_active: bool,
+    pub activity: Activity,
+}
+
+/// What the executor has to give up, even if the run directory has no record of it.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(in crate::executor) struct Activity {
+    pub as_boss: bool,
+    pub in_role: bool,
 }
 
 /// The urgent demote of `epoch` must be over at `end`.
@@ -36,25 +42,26 @@ impl Told {
     /// Writes the whole message or nothing.
     pub(super) fn send(self, pipe: &impl AsFd) {
         let FenceEnd { epoch, end } = self.fence_end.unwrap_or_default();
-        let flags = [self.has_rested, self.is_active, self.fence_end.is_some()];
-        let [has_rested, is_active, has_end] = flags.map(u64::from);
-        let numbers =
-            [has_rested, is_active, has_end, epoch.0, end.boot, end.raw].map(u64::to_ne_bytes);
+        let Activity { as_boss, in_role } = self.activity;
+        let flags = [self.has_rested, as_boss, in_role, self.fence_end.is_some()];
+        let [has_rested, as_boss, in_role, has_end] = flags.map(u64::from);
+        let numbers = [has_rested, as_boss, in_role, has_end, epoch.0, end.boot, end.raw]
+            .map(u64::to_ne_bytes);
         let _ = write(pipe, numbers.as_flattened());
     }
 
     /// Reads the messages that have arrived, and keeps the last one. Returns whether more can come.
     pub(super) fn receive(&mut self, pipe: &impl AsFd) -> bool {
-        let mut numbers = [[0; 8]; 6];
+        let mut numbers = [[0; 8]; 7];
         loop {
             match read(pipe, numbers.as_flattened_mut()) {
                 Ok(size) if size == size_of_val(&numbers) => {
-                    let [has_rested, is_active, has_end, epoch, boot, raw] =
+                    let [has_rested, as_boss, in_role, has_end, epoch, boot, raw] =
                         numbers.map(u64::from_ne_bytes);
                     let end = FenceEnd { epoch: Epoch(epoch), end: Moment { boot, raw } };
                     self.fence_end = (has_end != 0).then_some(end);
                     self.has_rested = has_rested != 0;
-                    self.is_active = is_active != 0;
+                    self.activity = Activity { as_boss: as_boss != 0, in_role: in_role != 0 };
                 }
                 other => return other == Err(nix::Error::EAGAIN),
             }

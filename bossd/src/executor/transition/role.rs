@@ -120,7 +120,7 @@ impl Transitions {
                 message_id = journal::ROLE_TAKEN,
                 "this server has the role {name}, epoch {epoch}"
             );
-            self.role.hooks.record(role);
+            self.record_role(now, role);
             self.tasks.worker.send(ToWorker::SharedRole(Some(role.clone())));
         }
         self.role.held = Some(taken);

@@ -3,23 +3,29 @@
 //! holds then.
 //!
 //! The last role is recorded in the run directory. If bossd dies, the next one tells the hooks that this
-//! node does not have it any more.
+//! node does not have it any more. A record that fails is repeated, and the stand-in needs none.
 
-use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
-use election::{Epoch, Moment};
+use election::{Epoch, Moment, Span};
 use tracing::warn;
 
 use super::RoleKeeper;
 use crate::config::Config;
 use crate::executor::record::Record;
 use crate::executor::record::records::Records;
+use crate::executor::record::remembered::ConfigSaver;
+use crate::executor::stand_in;
 use crate::executor::transition::knowledge::Knowledge;
 use crate::executor::transition::missed::CallEnd;
 use crate::executor::transition::{Running, Transitions};
 use crate::executor::worker::messages::OwnRole;
 use crate::hooks::plan::HookEvent;
 use crate::journal;
+
+/// The pause before a record that has failed is tried again.
+const AGAIN: Span = Span::from_secs(1);
 
 /// What the hooks know.
 #[derive(Default)]
@@ -28,6 +34,10 @@ pub(super) struct RoleHooks {
     /// What the running hooks are told.
     told: Option<ToldRole>,
     record: Option<(Records, Record)>,
+    /// The last attempt to record a role has failed.
+    has_failed: Arc<AtomicBool>,
+    /// The earliest time for the next attempt.
+    again: Moment,
 }
 
 /// A role, or `None` for no role.
@@ -38,6 +48,8 @@ impl RoleHooks {
     pub(super) fn load(&mut self, config: &Config, records: Records) -> Option<u64> {
         let record = Record::of_role(&config.node.record_directory());
         let earlier = record.read().first().and_then(|line| parse(line));
+        let unknown = || OwnRole { name: String::new(), epoch: 0 };
+        let earlier = earlier.or_else(|| stand_in::had_role().then(unknown));
         self.record = Some((records, record));
         let epoch = earlier.as_ref()?.epoch;
         self.known = Knowledge::of(earlier);
@@ -45,37 +57,44 @@ impl RoleHooks {
         Some(epoch)
     }
 
-    /// Records a role before it begins.
-    pub(super) fn record(&self, role: &OwnRole) {
+    /// Records a role, and the configuration if that is still unsaved.
+    pub(super) fn record(&mut self, now: Moment, role: &OwnRole, saver: Option<ConfigSaver>) {
+        let Some((records, record)) = &self.record else { return };
         let line = format!("{} {}", role.epoch, role.name);
-        self.write(move |record| record.keep(&[line]));
+        let (record, has_failed) = (record.clone(), self.has_failed.clone());
+        self.again = now.plus(AGAIN);
+        records.write(move || {
+            let config = saver.map_or(Ok(()), |saver| saver.complete());
+            let config = config.map_err(|error| error.to_string());
+            let result = record.keep(&[line]).map_err(|error| error.to_string()).and(config);
+            let is_known = has_failed.swap(result.is_err(), Ordering::Relaxed);
+            if let (Err(error), false) = (result, is_known) {
+                warn_of_record(&error);
+            }
+        });
     }
 
     /// Removes the record, because the role is over and the hooks know that. It stays until a call that
     /// was missed is made.
     pub(super) fn forget(&self) {
-        if !self.known.has_missed() {
-            self.write(Record::forget);
+        if let Some((records, record)) = self.record.as_ref().filter(|_| !self.known.has_missed()) {
+            let record = record.clone();
+            records.write(move || {
+                if let Err(error) = record.forget() {
+                    warn_of_record(&error.to_string());
+                }
+            });
         }
-    }
-
-    fn write(&self, write: impl FnOnce(&Record) -> io::Result<()> + Send + 'static) {
-        let Some((records, record)) = &self.record else { return };
-        let record = record.clone();
-        records.write(move || {
-            if let Err(error) = write(&record) {
-                warn!(
-                    message_id = journal::NOT_RECORDED,
-                    "the role of this server is not recorded: {error}"
-                );
-            }
-        });
     }
 
     /// Returns whether the hooks know that this is the role.
     pub(super) fn know(&self, role: Option<&OwnRole>) -> bool {
         self.told.is_none() && self.known.is(&role.cloned())
     }
+}
+
+fn warn_of_record(error: &str) {
+    warn!(message_id = journal::NOT_RECORDED, "the role of this server is not recorded: {error}");
 }
 
 /// Reads the line of a record.
@@ -107,6 +126,22 @@ impl RoleKeeper {
 }
 
 impl Transitions {
+    /// Records the role that begins.
+    pub(super) fn record_role(&mut self, now: Moment, role: &OwnRole) {
+        // A shadow saves no configuration.
+        let saver = (!self.config.node.shadow).then(|| self.saver.clone());
+        self.role.hooks.record(now, role, saver);
+    }
+
+    /// Records the present role again if that has failed.
+    pub(in crate::executor) fn repeat_role_record(&mut self, now: Moment) {
+        let hooks = &self.role.hooks;
+        let is_due = hooks.has_failed.load(Ordering::Relaxed) && hooks.again.over_when_either(now);
+        if let Some(role) = self.role.present().filter(|_| is_due).cloned() {
+            self.record_role(now, &role);
+        }
+    }
+
     /// Calls the hooks if the role has changed, nothing else is due, and this node is boss or has nothing
     /// active. The tasks of the last role end first. A daemon that is `stopping` tells nothing about its
     /// health any more, so that is not waited for.

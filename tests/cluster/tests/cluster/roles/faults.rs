@@ -177,10 +177,28 @@ fn the_stand_in_ends_the_task_of_a_role_that_is_not_recorded() {
     let count = task.runs_on(&bed, first, 0);
     // As if the run directory had been full.
     until("the record", || fs::remove_file(bed.node(first).dir.join("run/role")).ok());
+    told(&bed, first, "green");
     kill_executor_and_worker(&bed, first);
+    told(&bed, first, "none");
     let second = green(&mut bed, Some(first));
     task.runs_on(&bed, second, count);
     task.judge();
+}
+
+#[test]
+fn a_role_that_could_not_be_recorded_is_recorded_later() {
+    let mut bed = Bed::prepare(&plan());
+    let in_the_way = [0, 1, 2].map(|index| bed.node(index).dir.join("run/role.new"));
+    for directory in &in_the_way {
+        fs::create_dir_all(directory).expect("ours");
+    }
+    bed.start_all().expect("started");
+    let first = green(&mut bed, None);
+    bed.logged(first, "the role of this server is not recorded");
+    fs::remove_dir(&in_the_way[first]).expect("ours");
+    let record = in_the_way[first].with_extension("");
+    let text = until("the record", || fs::read_to_string(&record).ok());
+    assert!(text.ends_with(" green\n"), "{text}");
 }
 
 #[test]
