@@ -26,6 +26,8 @@ pub(crate) struct Doubts {
     may_have_started: bool,
     /// This node has had this version, whose voters have replaced those in its cluster state.
     later: Option<Version>,
+    /// The other servers have had time to connect at this moment.
+    settled: Moment,
 }
 
 impl Node {
@@ -40,6 +42,12 @@ impl Node {
     /// boss beside those of that version. Call this after the start, and when the cluster state changes.
     pub fn set_outdated(&mut self, later: Option<Version>) {
         self.doubts.later = later;
+    }
+
+    /// M8: sets the earliest moment at which an outdated node founds the cluster anew. It cannot ask the
+    /// later voters for a sign of life, so they get time to connect.
+    pub fn found_anew_after(&mut self, moment: Moment) {
+        self.doubts.settled = moment;
     }
 
     /// M8: returns the version that this node has lost with a restored state directory.
@@ -146,6 +154,18 @@ impl Node {
                     "{me} leads the cluster. If it has just lost its quorum, wait until its lease is over"
                 ));
             }
+            // Its list may lack the later members.
+            if is_outdated
+                && let Some((peer, _)) = self
+                    .peers
+                    .iter()
+                    .find(|(name, peer)| peer.connected && state.members.find(name).is_none())
+            {
+                return refused(format!(
+                    "{me} is connected to {peer}, which may have a newer state. Use the command there, or \
+                     switch off all other servers first"
+                ));
+            }
             let snapshot = self.snapshot(now);
             let mut others = state.members.iter().filter(|(name, _)| *name != me);
             let alive = others.find_map(|(name, it)| Some((it, snapshot.sign_of_life(name)?)));
@@ -162,9 +182,11 @@ impl Node {
         }
         // A voter has to have asked the others for a quorum since it started or lost its leader. One whose
         // state directory is new or out of date never asks.
-        let has_waited = is_outdated && self.campaign.not_before.over_when_both(now);
-        let asked =
-            self.campaign.failures > 0 || has_waited || !member.kind.votes() || !self.counts();
+        let asked = if is_outdated {
+            self.doubts.settled.over_when_both(now)
+        } else {
+            self.campaign.failures > 0 || !member.kind.votes() || !self.counts()
+        };
         if self.promise.runs(now) || !asked {
             return Err(CommandError::TryAgain("this node is still looking for the others"));
         }
@@ -314,10 +336,16 @@ mod tests {
         let lost = Version { term: Term(900_000), index: 800_000 };
         let after = |seconds| Moment::default().plus(Span::from_secs(seconds));
         node.set_outdated(Some(lost));
-        node.wait_for_others(after(20));
+        node.found_anew_after(after(20));
         let anew = || Command::FoundAnew { least: Term(9) };
         node.handle_command(after(10), 1, anew()).expect_err("others may still connect");
-        node.handle_command(after(20), 2, anew()).expect("no other server is known");
+        let beta = NodeId::new("beta");
+        node.handle_connected(after(15), &beta, Incarnation(2));
+        node.wait_for_others(after(1_000_000));
+        let refused = node.handle_command(after(20), 2, anew()).expect_err("beta runs");
+        assert!(refused.to_string().contains("is connected to beta"), "{refused}");
+        node.handle_lost(after(21), &beta);
+        node.handle_command(after(30), 3, anew()).expect("no other server is known");
         let founded = node.state().version;
         assert!(founded.term > lost.term && founded.index > lost.index, "{founded:?}");
         assert!(!node.holds_back());

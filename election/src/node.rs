@@ -72,9 +72,10 @@ pub(crate) struct Peer {
 /// # Methods
 ///
 /// * [`Node::start`] creates a node from the content of its state directory.
-/// * Six methods configure it: [`Node::take_roles`] lets it have a role,
+/// * Seven methods configure it: [`Node::take_roles`] lets it have a role,
 ///   [`Node::wait_for_others`] delays its first campaign, [`Node::set_founds`] allows or forbids
 ///   it to found a cluster, [`Node::set_outdated`] says that its state is from a backup,
+///   [`Node::found_anew_after`] how long it then waits for others,
 ///   [`Node::follow_only`] that it is no member, and [`Node::warn_of_disks`] whose next write may fail.
 /// * `handle_*` methods take an input: a message, the passing of time, a new or lost connection, a
 ///   report of the executor, the result of a write, or a command. Read both clocks after the input
@@ -145,11 +146,10 @@ pub struct Node {
 
 impl Node {
     /// Delays the first campaign of a node that could found a cluster alone. If its state directory was
-    /// lost, its file may lack voters that were added later. They connect within this time. A node whose
-    /// state is out of date waits as long before it can be founded anew.
+    /// lost, its file may lack voters that were added later. They connect within this time.
     pub fn wait_for_others(&mut self, until: Moment) {
         let state = &self.hard.state;
-        if state.is_unborn() && state.members.quorum() == 1 || self.lost_version().is_some() {
+        if state.is_unborn() && state.members.quorum() == 1 {
             self.campaign.not_before = self.campaign.not_before.latest(until);
         }
     }

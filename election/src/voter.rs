@@ -143,10 +143,6 @@ impl Node {
         if !newer && !has_vote {
             return Some(Refusal::NoVote);
         }
-        // M8: V3 for the state that this node had before a backup was restored.
-        if let Some(lost) = self.lost_version().filter(|lost| request.version < *lost) {
-            return Some(Refusal::OldVersion(lost));
-        }
         if !self.facts.disk_ok {
             return Some(Refusal::Disk);
         }
@@ -197,8 +193,9 @@ impl Node {
             let older = request.version.term < self.hard.state.version.term;
             return older.then_some(Refusal::OldVersion(self.hard.state.version));
         }
-        (request.version < self.hard.state.version)
-            .then_some(Refusal::OldVersion(self.hard.state.version))
+        // M8: the version before a backup was restored counts.
+        let own = self.lost_version().unwrap_or(self.hard.state.version);
+        (request.version < own).then_some(Refusal::OldVersion(own))
     }
 
     /// V4: this voter's term is t, the vote is for the candidate's next term (N12), and the promise is to

@@ -304,6 +304,7 @@ fn assemble(
     );
     node.set_outdated(own_copy.lost_version(node.state()));
     node.wait_for_others(clock::now().plus(OTHERS_CONNECT));
+    node.found_anew_after(clock::now().plus(OTHERS_CONNECT));
     if is_unconfirmed {
         node.handle_unconfirmed_state(clock::now());
     }

@@ -29,7 +29,9 @@ impl Driver {
     /// M7: a command that founds the cluster anew waits for a read of the record.
     #[inline(never)]
     pub(super) fn handle_new_cluster(&mut self, request: ControlRequest) {
-        if let Some(request) = self.store.find_rival(request, &self.node) {
+        if let Some(copy) = self.own_copy.with_other_store(self.node.state()) {
+            self.found_anew(request, Rival::Unread(copy));
+        } else if let Some(request) = self.store.find_rival(request, &self.node) {
             self.found_anew(request, Rival::None);
         }
     }

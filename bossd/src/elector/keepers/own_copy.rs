@@ -3,7 +3,7 @@
 
 use std::path::PathBuf;
 
-use election::{ClusterId, ClusterState, NodeId, Version};
+use election::{Address, ClusterId, ClusterState, NodeId, Version};
 
 use crate::config::{Attach, Config};
 use crate::elector::driver::Driver;
@@ -19,6 +19,8 @@ pub struct OwnCopy {
     path: PathBuf,
     /// `None` if there is no copy of this cluster, or if it is from a version that named no voters.
     voters: Option<LastVoters>,
+    /// The store in the copy at the start.
+    store: Option<Address>,
     /// The version of the state that was copied last.
     copied: Option<Version>,
     /// The last text that the executor got.
@@ -31,6 +33,7 @@ impl OwnCopy {
         Self {
             path: settings_copy::path(&config.tls.certificate),
             voters: found.and_then(|copy| copy.voters.clone()),
+            store: found.and_then(|copy| store_of(&copy.cluster.as_ref()?.state)).cloned(),
             copied: None,
             sent: String::new(),
         }
@@ -39,6 +42,12 @@ impl OwnCopy {
     /// Returns the version of the copy, if the voters in `state` could elect a boss beside its voters.
     pub(in crate::elector) fn lost_version(&self, state: &ClusterState) -> Option<Version> {
         Some(self.voters.as_ref().filter(|voters| voters.outdate(state))?.since)
+    }
+
+    /// In that case, returns the path of the copy if it names a store that `state` does not.
+    pub(in crate::elector) fn with_other_store(&self, state: &ClusterState) -> Option<PathBuf> {
+        let is_other = self.store.is_some() && self.store.as_ref() != store_of(state);
+        (is_other && self.lost_version(state).is_some()).then(|| self.path.clone())
     }
 
     /// Returns what this node waits for in that case.
@@ -52,6 +61,10 @@ impl OwnCopy {
              servers, delete a record in a store, and run `bossctl force-new-cluster` here"
         ))
     }
+}
+
+fn store_of(state: &ClusterState) -> Option<&Address> {
+    state.members.store().map(|(_, store)| &store.address)
 }
 
 impl Driver {

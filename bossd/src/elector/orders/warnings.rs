@@ -121,6 +121,15 @@ impl MemberWarnings {
                 );
                 Some(Refusal::new(RefusalKind::TryAgain, text))
             }
+            Rival::Unread(copy) => {
+                let text = format!(
+                    "the cluster has got its store after the state of this server, which cannot look there \
+                     for another boss. Only if all other servers are off for good: delete the record, \
+                     remove {}, and restart bossd here. The next epoch can then be a lower one",
+                    copy.display()
+                );
+                Some(Refusal::new(RefusalKind::Refused, text))
+            }
             Rival::Unusable(why) => {
                 let text = format!(
                     "this cluster may have gone on without this server, and have a boss: the store has \

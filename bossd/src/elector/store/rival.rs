@@ -2,6 +2,7 @@
 //! sees only a record that has a vote for this server, and its last read may be old. So the record is read
 //! for each command that founds the cluster anew.
 
+use std::path::PathBuf;
 use std::time::Duration;
 
 use election::{Moment, Span, StoreAnswer};
@@ -30,6 +31,8 @@ pub(in crate::elector) enum Rival {
     Unusable(String),
     /// It is gone, but a promise in it may last for this time.
     Deleted(Span),
+    /// M8: only the copy at this path names the store, so the record was not read.
+    Unread(PathBuf),
 }
 
 impl Rival {

@@ -139,7 +139,7 @@ impl Daemon {
         let is_active = self.has_something_to_give_up();
         self.whole_program.set_needed(clock::now(), is_active);
         if let Some(stand_in) = &self.environment.stand_in {
-            let (as_boss, in_role) = (!self.is_at_rest(), self.transitions.has_role());
+            let (as_boss, in_role) = (!self.is_at_rest(), self.transitions.has_role_for_hooks());
             stand_in.tell_activity(Activity { as_boss, in_role });
         }
     }

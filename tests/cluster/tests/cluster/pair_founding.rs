@@ -3,11 +3,14 @@
 use std::fs;
 
 use control::model::Phase;
-use harness::store::{Mood, StoreServer};
+use harness::observers::without;
+use harness::store::{Mood, StoreServer, with_record};
 use harness::{Bed, until};
 
 use crate::hooks_under_fire::ctl;
-use crate::pair::{promises, ready, start, start_with, two, with_observer, with_reader_keys};
+use crate::pair::{
+    promises, ready, start, start_with, two, with_observer, with_reader_keys, with_s3_keys,
+};
 use crate::reloading::reload;
 use crate::steps::all_say;
 
@@ -36,6 +39,38 @@ fn a_server_that_may_only_read_the_record_founds_no_cluster_beside_it() {
     // These are refused, so that the store counts as lost.
     promises(&store, 4);
     founds_only_without_the_record(&store, &mut bed, other);
+}
+
+/// M8: the backup is from a time without the store.
+#[test]
+fn a_server_with_the_state_of_its_time_alone_founds_no_cluster_beside_the_record() {
+    let store = StoreServer::start();
+    let mut bed = Bed::prepare(&with_record(two(), &store.address("web")));
+    let (file, dir) = (bed.node(0).config(), bed.node(0).dir.clone());
+    let whole = fs::read_to_string(&file).expect("a file");
+    fs::write(&file, without(&whole, &["beta", "tie"])).expect("ours");
+    let (state, backup, copy) =
+        (dir.join("state"), dir.join("backup"), dir.join("tls/node.cluster"));
+    bed.start_node(0).expect("started");
+    bed.boss();
+    bed.node(0).stop();
+    bed.gone(0);
+    fs::rename(&state, &backup).and_then(|()| fs::remove_file(&copy)).expect("ours");
+
+    fs::write(&file, whole).expect("ours");
+    with_s3_keys(&bed);
+    bed.start_all().expect("started");
+    ready(&mut bed);
+    let has_three_votes = |text: &String| text.contains(": alpha beta tie\n");
+    until("a copy of the pair", || fs::read_to_string(&copy).ok().filter(has_three_votes));
+    bed.node(0).stop();
+    bed.gone(0);
+    fs::remove_dir_all(&state).and_then(|()| fs::rename(&backup, &state)).expect("ours");
+    bed.set_isolated(0, true);
+    bed.start_node(0).expect("started");
+    bed.status_of(0);
+    let (code, told) = ctl(&bed, 0, &["force-new-cluster", "--confirm", "test"]);
+    assert!(code == Some(1) && told.contains("cannot look there for another boss"), "{told}");
 }
 
 /// M7: the two servers go on behind a cut link.

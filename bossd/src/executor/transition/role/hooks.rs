@@ -133,6 +133,12 @@ impl Transitions {
         self.role.hooks.record(now, role, saver);
     }
 
+    /// Returns whether this node has a role, or the hooks have not learned of its end.
+    pub(in crate::executor) fn has_role_for_hooks(&self) -> bool {
+        let hooks = &self.role.hooks;
+        self.has_role() || !hooks.know(None) || hooks.known.has_missed()
+    }
+
     /// Records the present role again if that has failed.
     pub(in crate::executor) fn repeat_role_record(&mut self, now: Moment) {
         let hooks = &self.role.hooks;
