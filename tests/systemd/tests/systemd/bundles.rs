@@ -2,6 +2,7 @@
 //! as an import from keepalived writes them: the members have other names than the hosts.
 
 use std::fs;
+use std::os::unix::fs::PermissionsExt;
 
 use harness::until;
 use network::address;
@@ -36,6 +37,8 @@ fn write_import(site: &Site) {
              demote) rm -f /run/{cluster}-job ;;\nesac\n"
         );
         write("hooks.d/50-job", &hook);
+        let executable = fs::Permissions::from_mode(0o755);
+        fs::set_permissions(directory.join("hooks.d/50-job"), executable).expect("our own file");
     }
 }
 
