@@ -1,7 +1,8 @@
 //! The files of a bundle beside their target, on the same disk. Renames then put them in place: one
 //! for each hook, node.toml and cluster.toml, and then one for the whole directory of the
 //! certificates. If the process is killed, each of them is either old or new. That directory may
-//! be a link, a mount point, or part of a container's image. Then each file of the certificates has a rename of its own.
+//! be a link, a mount point, or part of a container's image. Then each file of the certificates has a
+//! rename of its own.
 
 use std::fs::{self, DirBuilder, File, OpenOptions};
 use std::io::{self, Write};

@@ -97,9 +97,16 @@ fn shell_words(argv: &[String]) -> Vec<String> {
             quoted(word)
         }
     };
-    let secrets = secrets::find(argv);
+    let (secrets, text) = (secrets::find(argv), text_for_a_shell(argv));
     let words = argv.iter().enumerate().map(|(index, word)| {
-        if secrets.contains(&index) { HIDDEN.to_owned() } else { for_shell(word) }
+        if secrets.contains(&index) {
+            HIDDEN.to_owned()
+        } else if text == Some(index) {
+            // Only the inner shell may expand it.
+            quoted(word)
+        } else {
+            for_shell(word)
+        }
     });
     words.collect()
 }
@@ -342,6 +349,13 @@ mod tests {
             assert!(needs_shell(&argv(line)), "{line}");
             assert_eq!(Look::of(&argv(line)), Look::Run(wanted), "{line}");
         }
+    }
+
+    #[test]
+    fn a_shell_that_is_added_leaves_the_text_of_an_inner_one_alone() {
+        let meant = meant(&argv("/bin/sh -c 's=$(echo ok); echo $s' 2>/dev/null"));
+        let output = std::process::Command::new(&meant[0]).args(&meant[1..]).output();
+        assert_eq!(output.expect("a shell").stdout, b"ok\n", "{meant:?}");
     }
 
     #[test]
