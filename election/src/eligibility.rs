@@ -109,6 +109,11 @@ impl Node {
     }
 }
 
+impl Ineligible {
+    /// The text of [`Self::Outdated`]. Other members recognise such a node by it in its alarm.
+    pub const OUTDATED: &str = "its state directory is out of date";
+}
+
 impl fmt::Display for Ineligible {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -123,7 +128,7 @@ impl fmt::Display for Ineligible {
             Self::OtherIncarnation => {
                 f.write_str("its state directory is not the one that the cluster knows")
             }
-            Self::Outdated => f.write_str("its state directory is out of date"),
+            Self::Outdated => f.write_str(Self::OUTDATED),
             Self::Ill => f.write_str("one of its checks fails"),
             Self::NoResult => f.write_str("one of its checks has had no result yet"),
         }

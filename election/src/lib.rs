@@ -21,7 +21,8 @@
 //! * `boss`, `fence_window`, `handover`, `released`: how a leader becomes boss, and how the next one
 //!   takes over;
 //! * `cluster_state`, `publish`, `ready`, `full_disk`: the replicated document, and what waits for the disk;
-//! * `membership`, `founding`: members that change while the cluster runs, or after most are lost;
+//! * `membership`, `founding`, `last_voters`: members that change while the cluster runs, or after most
+//!   are lost;
 //! * `health`, `eligibility`, `preference`, `illness`: which node should be boss;
 //! * `role`, `sharing`, `own_role`: the other jobs, which are shared out over all members;
 //! * `record`: a record in a store as a member with a vote, without a server;
@@ -55,6 +56,7 @@ mod illness;
 mod input;
 mod invariants;
 mod jitter;
+mod last_voters;
 mod leader;
 mod lease;
 mod members;
@@ -100,6 +102,7 @@ pub use former_life::{FormerLife, WayBack};
 pub use hard_state::{HardState, Write, Written};
 pub use health::{Condition, Health};
 pub use id::{ClusterId, Epoch, Incarnation, NodeId, Term, Version};
+pub use last_voters::LastVoters;
 pub use members::{
     Address, DEFAULT_PRIORITY, Drained, Kind, MOST_MEMBERS, MOST_VOTERS, Member, Members,
     MembersError,

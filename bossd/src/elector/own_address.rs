@@ -277,7 +277,7 @@ mod tests {
             version: Version { term: Term(4), index: 1 },
             ..ClusterState::unborn(members.expect("valid"), timing, policy)
         };
-        let voters = settings_copy::LastVoters::of(&state);
+        let voters = election::LastVoters::of(&state);
         let copy = settings_copy::text(&[ClusterId(7)], &voters, "web", &state);
         let found = ListenAddresses::of(&config("alpha", "").expect("valid"), Some(&copy));
         assert_eq!(found.addresses, ["10.0.0.9:7", "10.0.0.1:7"], "the state directory is lost");

@@ -2,19 +2,20 @@
 //! (PROTOCOL.md M8). It is used only if the state directory, which has them too, is lost or comes from
 //! a backup. The executor reads and writes the file, because only root may write there.
 
-use std::fmt::{self, Write as _};
+use std::fmt::Write as _;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read as _, Write as _};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-use election::{ClusterId, ClusterState, Kind, NodeId, Term, Version};
+use election::{ClusterId, ClusterState, Kind, LastVoters, NodeId, Term, Version};
 
 use crate::config::{self, ClusterConfig, Source, Sources, cluster_toml};
 
 /// Begins the first line, which has the ids of the cluster.
 const IDS: &str = "# cluster";
-/// Begins the second line, which has the [`LastVoters`].
+/// Begins the second line, which has the [`LastVoters`]. The sections do not name them: they also give the
+/// kind "voter" to a member that waits for its vote.
 const VOTERS: &str = "# voters since ";
 const EXPLANATION: &str = "\
 # bossd uses this file only if the state directory of this server is lost or old. To start a new\n\
@@ -22,46 +23,17 @@ const EXPLANATION: &str = "\
 /// Twice the text of the largest cluster state.
 const LONGEST: u64 = 256 * 1024;
 
-/// The members that have a vote. The sections of the copy do not say that: they also give the kind
-/// "voter" to a member that waits for its vote.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct LastVoters {
-    /// The first version in which this node has seen them.
-    pub since: Version,
-    /// In the order of the member list.
-    pub names: Vec<NodeId>,
+/// Reads the line with the voters.
+fn parse_voters(line: &str) -> Option<LastVoters> {
+    let (version, names) = line.strip_prefix(VOTERS)?.split_once(':')?;
+    let (term, index) = version.split_once('.')?;
+    let since = Version { term: Term(term.parse().ok()?), index: index.parse().ok()? };
+    Some(LastVoters { since, names: names.split_whitespace().map(NodeId::new).collect() })
 }
 
-impl LastVoters {
-    /// Returns the members that have a vote in `state`.
-    pub fn of(state: &ClusterState) -> Self {
-        Self { since: state.version, names: state.members.voting().cloned().collect() }
-    }
-
-    fn parse(line: &str) -> Option<Self> {
-        let (version, names) = line.strip_prefix(VOTERS)?.split_once(':')?;
-        let (term, index) = version.split_once('.')?;
-        let since = Version { term: Term(term.parse().ok()?), index: index.parse().ok()? };
-        Some(Self { since, names: names.split_whitespace().map(NodeId::new).collect() })
-    }
-
-    /// Returns whether these voters are later than those in `state`, and a majority of each can do
-    /// without the other. By M1, the list in `state` can then win no election that counts.
-    pub fn outdate(&self, state: &ClusterState) -> bool {
-        if state.is_unborn() || self.since <= state.version {
-            return false;
-        }
-        let gone = state.members.voting().filter(|name| !self.names.contains(name)).count();
-        let majority = self.names.len() / 2 + 1;
-        majority + state.members.quorum() <= self.names.len() + gone
-    }
-}
-
-impl fmt::Display for LastVoters {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{VOTERS}{}.{}:", self.since.term.0, self.since.index)?;
-        self.names.iter().try_for_each(|name| write!(f, " {name}"))
-    }
+fn voters_line(voters: &LastVoters) -> String {
+    let names: Vec<_> = voters.names.iter().map(NodeId::as_str).collect();
+    format!("{VOTERS}{}.{}: {}\n", voters.since.term.0, voters.since.index, names.join(" "))
 }
 
 /// A copy that was read.
@@ -84,7 +56,7 @@ impl SettingsCopy {
         let sources = Sources { cluster, node: None, directory: "/".into(), own_address: None };
         // The cluster runs with these settings, even if this version refuses them in a new file.
         let config = config::parse_kept(&sources, me.as_str()).ok();
-        let voters = text.lines().nth(1).and_then(LastVoters::parse);
+        let voters = text.lines().nth(1).and_then(parse_voters);
         Some(Self { clusters, voters, cluster: config.map(|config| config.cluster) })
     }
 
@@ -116,7 +88,7 @@ pub fn text(
     for id in clusters {
         let _ = write!(text, " {id:?}");
     }
-    format!("{text}\n{voters}\n{EXPLANATION}{}", cluster_toml(name, state))
+    format!("{text}\n{}{EXPLANATION}{}", voters_line(voters), cluster_toml(name, state))
 }
 
 /// Returns the text of the copy beside this certificate, or `None` if none exists.
@@ -182,28 +154,6 @@ mod tests {
     }
 
     #[test]
-    fn only_later_voters_whose_majority_needs_none_of_the_old_one_outdate_a_state() {
-        for (old, later, outdates) in [
-            ("a", "a", false),
-            ("a", "ab", false),
-            ("a", "abc", true),
-            ("a", "b", true),
-            ("ab", "abc", false),
-            ("abc", "ab", false),
-            ("abc", "abcd", false),
-            ("abc", "abcde", true),
-            ("abc", "abd", true),
-            ("abc", "a", true),
-        ] {
-            let voters = LastVoters::of(&voting(later, 9));
-            assert_eq!(voters.outdate(&voting(old, 8)), outdates, "{old}, {later}");
-            // The copy could not be written, or the first release has run in between.
-            assert!(!voters.outdate(&voting(old, 10)), "{old} after {later}");
-        }
-        assert!(!LastVoters::of(&voting("c", 9)).outdate(&state()), "that state is lost, not old");
-    }
-
-    #[test]
     fn the_voters_are_read_again_and_a_copy_without_them_has_the_same_settings() {
         let state = voting("abc", u64::MAX);
         let voters = LastVoters::of(&state);
@@ -211,7 +161,7 @@ mod tests {
         let read = |text: &str| SettingsCopy::parse(text, &NodeId::new("b")).expect("a copy");
         assert_eq!(read(&text).voters, Some(voters.clone()));
         assert_eq!(read(&text.replace('\n', "\r\n")).voters, Some(voters.clone()));
-        let without = read(&text.replace(&format!("{voters}\n"), ""));
+        let without = read(&text.replace(&voters_line(&voters), ""));
         assert!(without.cluster.is_some());
         assert_eq!(without, SettingsCopy { voters: None, ..read(&text) });
     }

@@ -135,6 +135,7 @@ impl Environment for World {
         elector.node.handle_message(here.own.cached_now.unwrap_or(now), envelope);
         self.freed = false;
         self.oracle.event(self.cluster.now, host, Some(&heard), &self.cluster.hosts);
+        self.compare_voters(host);
         self.warn_of_disks(host);
         self.carry_out(host);
     }
@@ -173,6 +174,7 @@ impl Environment for World {
         let here = &mut self.cluster.hosts[host];
         self.oracle.written(host, here, &hard);
         here.own.previous = std::mem::replace(&mut here.disk, hard);
+        self.note_voters(host);
     }
 
     fn note(&mut self, host: HostId, note: &Note) {
@@ -219,6 +221,7 @@ impl Environment for World {
     fn handled(&mut self, host: HostId, written: bool) {
         self.freed = written;
         self.oracle.event(self.cluster.now, host, None, &self.cluster.hosts);
+        self.compare_voters(host);
         self.warn_of_disks(host);
     }
 

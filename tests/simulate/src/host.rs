@@ -1,6 +1,6 @@
 //! What the simulator knows of a host in addition to [`world::Host`], and the loss of its power.
 
-use election::{HardState, Moment};
+use election::{HardState, LastVoters, Moment};
 use world::prelude::*;
 use world::{HostId, Instant};
 
@@ -12,6 +12,8 @@ pub(crate) type Host = world::Host<Own>;
 pub(crate) struct Own {
     /// The previous generation of the state, which is kept but never used (PROTOCOL.md 8).
     pub(crate) previous: HardState,
+    /// M8: what the host has noted outside of its state directory.
+    pub(crate) voters: Option<LastVoters>,
     /// The state file is damaged.
     pub(crate) torn: bool,
     pub(crate) disk_full: bool,
@@ -38,6 +40,7 @@ impl Own {
     pub(crate) fn new(disk: HardState) -> Self {
         Self {
             previous: disk,
+            voters: None,
             torn: false,
             disk_full: false,
             disk_delay: 0,

@@ -269,7 +269,7 @@ impl World {
     }
 
     /// Removes a host from the members that the leader knows, or adds it if it is not among them.
-    fn removal_or_addition(&self, leader: HostId, host: HostId) -> Option<MemberChange> {
+    pub(crate) fn removal_or_addition(&self, leader: HostId, host: HostId) -> Option<MemberChange> {
         let state = self.cluster.hosts[leader].elector.as_ref()?.node.state();
         let node = self.cluster.hosts[host].name.clone();
         if state.members.find(&node).is_some() {
@@ -282,7 +282,7 @@ impl World {
 
     /// Returns whether the hosts whose disks are bound are a quorum after a change. A leader refuses a
     /// change if too few answer, but it cannot know of a disk that was lost a moment ago.
-    fn goes_on_after(&self, leader: Option<HostId>, change: &MemberChange) -> bool {
+    pub(crate) fn goes_on_after(&self, leader: Option<HostId>, change: &MemberChange) -> bool {
         let leader = leader.and_then(|leader| self.cluster.hosts[leader].elector.as_ref());
         let Some(elector) = leader else { return false };
         let bound = |host: &HostId| self.is_intact(*host);

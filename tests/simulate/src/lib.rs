@@ -6,7 +6,7 @@
 //! The cluster itself is in the crate `world`. Reading order here: `simulation` (the state of one
 //! world), `fault` and `inject` (what goes wrong), `environment`, `hooks`, `host`, `disk`,
 //! `network`, `store`, `ill` (what the seed decides for the cluster), `oracle` (what must hold), `heal`,
-//! `roles` and `apart` (what must come back), `mutants` (what is broken on purpose).
+//! `roles`, `apart` and `restore` (what must come back), `mutants` (what is broken on purpose).
 #![forbid(unsafe_code)]
 
 mod apart;
@@ -23,6 +23,7 @@ mod mutants;
 mod network;
 mod oracle;
 mod random;
+mod restore;
 mod roles;
 mod rules;
 mod simulation;

@@ -35,6 +35,8 @@ shell! {
     StartsBeforeIdle,
     /// Section 8: a torn state file is replaced by the previous generation.
     TakesPreviousGeneration,
+    /// M8: a node is not told that its state directory is outdated.
+    TrustsBackup,
     /// N1: the store writes the record whatever the condition says.
     StoreIgnoresConditions,
     /// Section 6: the store loses a write that it has acknowledged.
@@ -66,6 +68,11 @@ impl Broken {
     /// other mutants.
     pub(crate) fn needs_lasting_cut(self) -> bool {
         self == Self::Nothing || self.name().starts_with("N11")
+    }
+
+    /// Returns whether some clusters end with restored backups.
+    pub(crate) fn needs_backups(self) -> bool {
+        matches!(self, Self::Nothing | Self::Shell(ShellMutant::TrustsBackup))
     }
 
     /// The name for `--mutant`.

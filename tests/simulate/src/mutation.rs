@@ -22,7 +22,7 @@ enum Result {
 const FOR_EVERY_RULE: u64 = 600;
 
 /// Rules about a host that was wrongly confirmed off (V7). The simulator never does that, because a
-/// second boss is then the operator's own doing. The members (M1 to M8) change in few worlds, too
+/// second boss is then the operator's own doing. The members (M1 to M7) change in few worlds, too
 /// few to notice each of their mutants in time, and so do checks that fail in turn (H6). No operator
 /// errs about a demote by hand (X7). Most mutants of the roles (G3 to G6) need a rare order of events, or
 /// cost only time. N10 decides something only if a store breaks its word, and N3's comparison of versions only
@@ -31,7 +31,7 @@ const FOR_EVERY_RULE: u64 = 600;
 /// `no_ping_pong`, `demote_again`, `role_*` and `store_*` notice them. A boss that hands over before its
 /// first result breaks no property; `boss_without_result` notices that. Nor does one that demotes
 /// for a full disk (K2); `full_disk_spared` notices that mutant. No disk hangs for ever (K3), as in `hung_disk`.
-const OUTSIDE: [Broken; 34] = [
+const OUTSIDE: [Broken; 33] = [
     Broken::Core(Mutant::V7BelievesForEver),
     Broken::Core(Mutant::W2KeepsSmallRho),
     Broken::Core(Mutant::R1IgnoresUnpromised),
@@ -49,7 +49,6 @@ const OUTSIDE: [Broken; 34] = [
     Broken::Core(Mutant::M6TellsEarly),
     Broken::Core(Mutant::M7FoundsBesideOthers),
     Broken::Core(Mutant::M7ForgetsClaims),
-    Broken::Core(Mutant::M8FoundsAnother),
     Broken::Core(Mutant::H3LeavesWithoutResult),
     Broken::Core(Mutant::H6ForgetsChanges),
     Broken::Core(Mutant::G3DecidesAtOnce),

@@ -16,6 +16,7 @@ use crate::mutants::{Broken, ShellMutant};
 use crate::network::Weather;
 use crate::oracle::Oracle;
 use crate::random::Random;
+use crate::restore::restores;
 use crate::roles::roles_of;
 use crate::store::{self, is_pair};
 
@@ -24,7 +25,7 @@ pub(crate) type Cluster = world::Cluster<Own, Event>;
 /// How long faults happen.
 const SAFETY: u64 = 60 * SECOND;
 const STREAM_WORLD: u64 = 1_000;
-const STREAM_APART: u64 = 3_000;
+const STREAM_LAST_PHASE: u64 = 3_000;
 
 /// The simulator's own events.
 #[derive(Clone, Copy)]
@@ -110,8 +111,8 @@ pub(crate) struct World {
     pub(crate) oracle: Oracle,
     pub(crate) inject: Injector,
     pub(crate) random: Random,
-    /// The random numbers for the last phase of a pair, if it has one.
-    apart: Option<Random>,
+    /// The random numbers for the last phase, if this world has one.
+    last_phase: Option<Random>,
     pub(crate) faults: Faults,
     pub(crate) shell: Option<ShellMutant>,
     pub(crate) wiped: u64,
@@ -142,6 +143,11 @@ impl World {
         let count = hosts.len();
         let never = (settings.timing, settings.timing);
         let timings = if faults.has(Fault::Apply) { settings.applied() } else { never };
+        let has_last_phase = if pair {
+            broken.needs_lasting_cut()
+        } else {
+            restores(seed) && broken.needs_backups()
+        };
         let mut world = Self {
             cluster: Cluster::new(hosts, hooks, broken.core()),
             unborn: state.clone(),
@@ -151,7 +157,7 @@ impl World {
             settings,
             inject: Injector::new(seed),
             random,
-            apart: (pair && broken.needs_lasting_cut()).then(|| Random::new(seed, STREAM_APART)),
+            last_phase: has_last_phase.then(|| Random::new(seed, STREAM_LAST_PHASE)),
             faults,
             shell: broken.shell(),
             wiped: 0,
@@ -193,9 +199,13 @@ impl World {
             self.heal();
         }
         if self.oracle.violation.is_none()
-            && let Some(mut random) = self.apart.take()
+            && let Some(mut random) = self.last_phase.take()
         {
-            self.keep_apart(&mut random);
+            if self.cluster.store.is_some() {
+                self.keep_apart(&mut random);
+            } else {
+                self.restore_backups(&mut random);
+            }
         }
     }
 

@@ -95,3 +95,13 @@ fn a_leader_that_does_not_give_way_rightly_leaves_a_pair_without_a_boss() {
         assert!(found.is_some_and(|it| it.contains("while the link is cut")), "{}", mutant.name());
     }
 }
+
+/// The seed is that in `mutants.txt`.
+#[test]
+fn a_restored_backup_does_harm_only_to_nodes_that_trust_it() {
+    let run = |broken| run(1280, faults_of(1280), broken, Tell::Keep);
+    let careful = run(Broken::Nothing);
+    assert!(careful.story.contains("is restored to version"), "this world needs another seed");
+    assert_eq!(careful.violation, None);
+    assert!(run(Broken::Shell(ShellMutant::TrustsBackup)).violation.is_some());
+}

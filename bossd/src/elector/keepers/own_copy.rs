@@ -3,15 +3,15 @@
 
 use std::path::PathBuf;
 
-use election::{Address, ClusterId, ClusterState, NodeId, Version};
+use election::{Address, ClusterId, ClusterState, Ineligible, LastVoters, NodeId, Version};
 
 use crate::config::{Attach, Config};
 use crate::elector::driver::Driver;
 use crate::ipc::ToExecutor;
-use crate::state::settings_copy::{self, LastVoters, SettingsCopy};
+use crate::state::settings_copy::{self, SettingsCopy};
 
 /// What status says of a node with such a state directory begins like this.
-pub(in crate::elector) const OUTDATED: &str = "its state directory is out of date";
+pub(in crate::elector) const OUTDATED: &str = Ineligible::OUTDATED;
 
 /// What the elector knows of the copy.
 #[derive(Default)]
@@ -41,7 +41,7 @@ impl OwnCopy {
 
     /// Returns the version of the copy, if the voters in `state` could elect a boss beside its voters.
     pub(in crate::elector) fn lost_version(&self, state: &ClusterState) -> Option<Version> {
-        Some(self.voters.as_ref().filter(|voters| voters.outdate(state))?.since)
+        self.voters.as_ref()?.lost_version(state)
     }
 
     /// In that case, returns the path of the copy if it names a store that `state` does not.
@@ -84,14 +84,12 @@ impl Driver {
         let node = &self.background.config().node;
         // An observer that is not a member takes the settings from the members each time.
         let needs_none = state.is_unborn() || node.shadow || node.attach == Attach::Follows;
-        // The next start must find the later voters too.
+        // The next start must find the later settings too.
         if needs_none || copy.lost_version(state).is_some() {
             return;
         }
-        // The version stays while the voters do, so that a failover writes nothing.
-        let present = LastVoters::of(state);
-        let same = copy.voters.take().filter(|known| known.names == present.names);
-        let voters = copy.voters.insert(same.unwrap_or(present));
+        let known = copy.voters.take();
+        let voters = copy.voters.insert(LastVoters::after(known, state));
         let clusters: Vec<_> = self.peers.cluster_ids().iter().copied().map(ClusterId).collect();
         let text = settings_copy::text(&clusters, voters, self.background.cluster(), state);
         if copy.sent != text && self.executor.send(ToExecutor::CopySettings(text.clone())) {
