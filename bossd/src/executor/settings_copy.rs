@@ -87,6 +87,11 @@ impl CopyKeeper {
         Some(CopyProblem(why))
     }
 
+    /// Returns the last text that an elector has sent, for the next one. The file may be older.
+    pub(super) fn latest(&self) -> Option<&String> {
+        self.wanted.as_ref().or(self.written.as_ref().map(|(_, text)| text))
+    }
+
     /// Returns the last report, for a new elector.
     pub(super) fn known(&self) -> Option<String> {
         self.known.clone()

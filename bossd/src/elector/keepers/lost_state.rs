@@ -30,7 +30,7 @@ pub struct LostState {
     copy: PathBuf,
 }
 
-/// Returns the copy of the settings that this server had at its start, if it is of a cluster with such
+/// Returns the copy of the settings that this server had when this elector started, if it is of a cluster with such
 /// an id.
 pub(in crate::elector) fn found_copy(
     start: &StartUp,

@@ -105,7 +105,7 @@ impl Daemon {
             cleans_up: serving.user.is_none() && is_alone,
             health: self.health.report(),
             role: self.transitions.active_role(),
-            settings_copy: serving.settings_copy.clone(),
+            settings_copy: self.settings_copy.latest().or(serving.settings_copy.as_ref()).cloned(),
             store: serving.store.clone(),
         })));
         self.elector_watch.heard(now);

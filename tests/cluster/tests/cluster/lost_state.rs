@@ -7,6 +7,7 @@ use std::process::Command;
 use control::model::{Level, Member, Status};
 use harness::observers::without;
 use harness::{Acting, Bed, Seen, until};
+use nix::sys::signal::{Signal, kill};
 
 use crate::hooks_under_fire::ctl;
 use crate::remedies::edit;
@@ -96,9 +97,9 @@ fn the_members_are_unsafe_while_one_from_a_backup_runs_a_cluster_of_its_own() {
     all_say(&mut bed, "SAFE", |status| status.posture.level == Level::Safe);
 }
 
-/// Lets alpha start alone, saves its state directory, and adds two voters. Then stops alpha and puts
-/// that directory back. Returns the boss after alpha, and the file with which alpha has started.
-fn founder_with_the_state_of_its_time_alone() -> (Bed, Acting, String) {
+/// Lets alpha start alone, saves its state directory, and adds two voters. Returns alpha as the boss,
+/// and the file with which it has started.
+fn founder_with_a_backup_of_its_time_alone() -> (Bed, Acting, String) {
     let mut bed = Bed::prepare(&three());
     let files = [0, 1, 2].map(|index| bed.node(index).config());
     let whole = fs::read_to_string(&files[0]).expect("a file");
@@ -129,11 +130,41 @@ fn founder_with_the_state_of_its_time_alone() -> (Bed, Acting, String) {
 
     let has_three_voters = |text: &String| text.contains(": alpha beta gamma\n");
     until("a copy with three voters", || fs::read_to_string(&copy).ok().filter(has_three_voters));
-    stop(&mut bed, 0);
-    let third = bed.boss_after(&second);
-    remove_state(&bed, 0);
+    (bed, second, alone)
+}
+
+fn restore(bed: &Bed) {
+    let dir = &bed.node(0).dir;
+    fs::rename(dir.join("state"), dir.join("replaced")).expect("ours");
     fs::rename(dir.join("backup"), dir.join("state")).expect("ours");
-    (bed, third, alone)
+}
+
+/// The same, but stops alpha and puts that directory back. Returns the boss after alpha.
+fn founder_with_the_state_of_its_time_alone() -> (Bed, Acting, String) {
+    let (mut bed, founder, alone) = founder_with_a_backup_of_its_time_alone();
+    stop(&mut bed, 0);
+    let next = bed.boss_after(&founder);
+    restore(&bed);
+    (bed, next, alone)
+}
+
+#[test]
+fn a_founder_waits_too_if_that_state_is_put_back_while_it_runs() {
+    let (mut bed, _, _) = founder_with_a_backup_of_its_time_alone();
+    let boss = bed.make_boss(1);
+    bed.set_isolated(0, true);
+    let (executor, elector) = (bed.node(0).executor(), bed.elector_of(0));
+    kill(elector, Signal::SIGSTOP).expect("it runs");
+    restore(&bed);
+    kill(elector, Signal::SIGKILL).expect("it runs");
+    bed.until("what it waits for", |seen| {
+        let told = seen[0].status()?.posture.reasons.concat();
+        told.contains("the voters were alpha, beta, gamma later").then_some(())
+    });
+    assert_eq!(bed.node(0).executor(), executor, "a new one would read the copy anew");
+    bed.set_isolated(0, false);
+    all_say(&mut bed, "SAFE", |status| status.posture.level == Level::Safe);
+    bed.judge(Some(&boss));
 }
 
 #[test]
