@@ -23,7 +23,6 @@ mod verdict;
 
 use std::cell::{Cell, RefCell};
 use std::fs;
-use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
@@ -54,6 +53,27 @@ pub(super) struct Target {
     is_linked: Cell<Option<bool>>,
     /// The units that have followed it in this reign.
     record: Record,
+    /// Returns whether anything is linked to a target now.
+    has_links: fn(&str) -> bool,
+}
+
+/// The questions about a target that wait for a disk, ready to be sent to a thread.
+#[derive(Debug, Clone)]
+pub(super) struct TargetOnDisk {
+    name: String,
+    has_links: fn(&str) -> bool,
+}
+
+impl TargetOnDisk {
+    /// Returns whether anything is linked to it. A unit may have been enabled since the last check.
+    pub(super) fn is_linked(&self) -> bool {
+        (self.has_links)(&self.name)
+    }
+
+    /// Saves its name in this directory, unless it is there.
+    pub(super) fn keep_name(&self, home: &Path) -> Result<(), String> {
+        keep(&home.join(FILE), &self.name)
+    }
 }
 
 impl Target {
@@ -68,9 +88,9 @@ impl Target {
         }
         let record = config.node.record_directory().join(FILE);
         let name = if let Some(name) = of_unit {
-            if let Err(error) = keep(&record, &name) {
-                let path = record.display();
-                warn!("{path}: {error}: a clean-up by hand would not stop {name}");
+            // A promote tries again.
+            if let Err(why) = keep(&record, &name) {
+                warn!("{why}");
             }
             // Some drop-ins for the unit give this process its own mount namespace, such as those for
             // the sandbox of earlier versions.
@@ -93,7 +113,12 @@ impl Target {
             started: Cell::new(None),
             is_linked: Cell::new(None),
             record,
+            has_links: links::exist,
         })
+    }
+
+    pub(super) fn on_disk(&self) -> TargetOnDisk {
+        TargetOnDisk { name: self.name.clone(), has_links: self.has_links }
     }
 
     /// Returns the hook that starts and stops the target; `None` while nothing follows it.
@@ -138,7 +163,9 @@ impl Target {
         move || {
             let known = record.known();
             let kept = match (known.as_ref().is_none_or(Vec::is_empty), members.is_empty()) {
-                (_, false) => record.add(&members),
+                (false, false) => record.add(&members),
+                // An empty record says that no unit follows. Without one, a clean-up asks systemd.
+                (true, false) => record.add(&members).inspect_err(|_| drop(record.forget())),
                 (true, true) if is_nobody && known.is_none() => record.keep(&[]),
                 // A unit has been enabled since, or the units are not known.
                 (true, true) if !is_nobody => record.forget(),
@@ -211,10 +238,14 @@ fn target_of(groups: &str) -> Option<String> {
 
 /// Writes the name of the target. Without fsync: a reboot empties the run directory, and ends the
 /// units.
-fn keep(path: &Path, name: &str) -> io::Result<()> {
+fn keep(path: &Path, name: &str) -> Result<(), String> {
+    if fs::read_to_string(path).is_ok_and(|kept| kept == name) {
+        return Ok(());
+    }
     let temporary = path.with_extension("new");
-    fs::write(&temporary, name)?;
-    fs::rename(&temporary, path)
+    fs::write(&temporary, name).and_then(|()| fs::rename(&temporary, path)).map_err(|error| {
+        format!("{}: {error}: a clean-up by hand would not stop {name}", path.display())
+    })
 }
 
 const FILE: &str = "target";
@@ -225,7 +256,13 @@ impl Target {
     pub(super) fn by(program: impl Into<PathBuf>, run_directory: &Path) -> Self {
         let (name, members) = ("boss@of-a-test.target".into(), RefCell::new(None));
         let (is_linked, record) = (Cell::new(Some(false)), Record::of_followers(run_directory));
-        Self { name, program: program.into(), members, started: Cell::new(None), is_linked, record }
+        let (program, started) = (program.into(), Cell::new(None));
+        Self { name, program, members, started, is_linked, record, has_links: |_| false }
+    }
+
+    /// A unit has been enabled, and no check has seen that.
+    pub(super) fn just_linked(self) -> Self {
+        Self { has_links: |_| true, ..self }
     }
 
     /// Returns the hook as a demote does.
@@ -270,6 +307,17 @@ mod tests {
         {
             assert_eq!(of(other), None, "{other}");
         }
+    }
+
+    #[test]
+    fn the_record_that_no_unit_follows_is_removed_if_one_cannot_be_added() {
+        let home = tempfile::tempdir().expect("a directory");
+        let target = Target::by("/usr/sbin/bossd", home.path());
+        target.has_members(&[], true);
+        assert_eq!(target.record.known(), Some(Vec::new()));
+        fs::create_dir(home.path().join("followers.new")).expect("ours");
+        target.has_members(&["late.service"], true);
+        assert_eq!(target.record.known(), None);
     }
 
     #[test]

@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tracing::warn;
 
 use crate::config::{Config, KeepalivedConfig};
-use crate::executor::followers::Target;
+use crate::executor::followers::{Target, TargetOnDisk};
 use crate::executor::network::Placed;
 use crate::executor::readiness::HookCheckInput;
 use crate::executor::record::Record;
@@ -57,6 +57,7 @@ struct TargetHook {
     known: Option<Hook>,
     /// If they are not known.
     unknown: Option<Hook>,
+    on_disk: TargetOnDisk,
 }
 
 impl Disks {
@@ -76,8 +77,11 @@ impl Disks {
             keepalived: config.keepalived.clone(),
             followers: Record::of_followers(&config.node.run_directory),
             members: target.map_or_default(Target::members),
-            target: target
-                .map(|target| TargetHook { known: target.hook(true), unknown: target.hook(false) }),
+            target: target.map(|target| TargetHook {
+                known: target.hook(true),
+                unknown: target.hook(false),
+                on_disk: target.on_disk(),
+            }),
         }
     }
 
@@ -109,7 +113,7 @@ impl Disks {
     /// The same for a promote: records and copies the hooks before any of them is called (X5).
     pub(super) fn to_promote(&self) -> Result<PreparedHooks, String> {
         let strict = Self { question: self.question.clone().for_voter(), ..self.clone() };
-        let hooks = strict.trusted(true)?;
+        let hooks = strict.trusted(!self.is_linked())?;
         if self.shadow {
             return Ok(PreparedHooks { hooks, scripts: Vec::new() });
         }
@@ -120,6 +124,9 @@ impl Disks {
                 "{path:?} has a control character in its name, so it cannot be \
                                 recorded: rename it"
             ));
+        }
+        if let Some(target) = &self.target {
+            target.on_disk.keep_name(&self.home)?;
         }
         // The record that no unit followed an earlier reign does not apply to this one.
         if self.followers.known().is_some_and(|units| units.is_empty()) {
@@ -157,7 +164,8 @@ impl Disks {
             // Units may have begun to follow the boss after the promote, which then did not start
             // their hook.
             if !starts_target(&started) {
-                started.extend(self.target_hook(self.followers.read().is_empty()));
+                let is_known = self.followers.read().is_empty() && !self.is_linked();
+                started.extend(self.target_hook(is_known));
             }
             return Ok(started);
         }
@@ -169,7 +177,8 @@ impl Disks {
         };
         let hooks = kept::of_record(&self.home, &recorded);
         // A short fence window leaves no time to ask systemd again.
-        let nobody_follows = self.followers.known().is_some_and(|units| units.is_empty());
+        let nobody_follows =
+            self.followers.known().is_some_and(|units| units.is_empty()) && !self.is_linked();
         Ok(if nobody_follows { hooks } else { self.with_target(hooks, false) })
     }
 
@@ -209,6 +218,10 @@ impl Disks {
         );
         hooks.sort_by(|one, other| one.name.cmp(&other.name));
         Ok(hooks)
+    }
+
+    fn is_linked(&self) -> bool {
+        self.target.as_ref().is_some_and(|target| target.on_disk.is_linked())
     }
 
     fn with_target(&self, mut hooks: Vec<Hook>, is_known: bool) -> Vec<Hook> {

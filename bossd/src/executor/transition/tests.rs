@@ -355,6 +355,26 @@ fn units_that_began_to_follow_during_a_reign_are_demoted_first() {
 }
 
 #[test]
+fn a_unit_that_no_check_has_seen_yet_is_started_and_stopped_if_it_is_linked() {
+    let bench = Bench::new();
+    let (config, run) = (bench.environment().config, bench.path("run"));
+    let disks = |target: Target| {
+        target.has_members(&[], true);
+        disks::Disks::of(&config, None, Some(&target))
+    };
+    let unlinked = || Target::by("/usr/sbin/bossd", &run);
+    assert_eq!(disks(unlinked()).to_promote().expect("recorded").hooks.len(), 0);
+    let name = std::fs::read_to_string(run.join("target")).expect("for a clean-up by hand");
+    assert_eq!(name, "boss@of-a-test.target");
+    // The demote of the same process, and that of a clean-up.
+    for started in [Some(Vec::new()), None] {
+        let hooks = |target| disks(target).to_demote(started.clone()).expect("readable").len();
+        assert_eq!((hooks(unlinked()), hooks(unlinked().just_linked())), (0, 1), "{started:?}");
+    }
+    assert_eq!(disks(unlinked().just_linked()).to_promote().expect("recorded").hooks.len(), 1);
+}
+
+#[test]
 fn an_urgent_demote_escalates_as_the_configuration_said_when_it_began() {
     run(async {
         let mut queue = Queue::new(Bench::new());
