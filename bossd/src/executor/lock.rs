@@ -117,7 +117,13 @@ fn try_to_take(
 /// block a clean-up.
 fn open(path: &Path) -> io::Result<File> {
     let mut options = fs::OpenOptions::new();
-    let open = options.create(true).truncate(false).write(true).mode(0o600).open(path)?;
+    let open = match options.create(true).truncate(false).write(true).mode(0o600).open(path) {
+        // A file system stops writing after an error. That must not prevent a demote.
+        Err(error) if error.kind() == io::ErrorKind::ReadOnlyFilesystem => {
+            File::open(path).map_err(|_| error)?
+        }
+        open => open?,
+    };
     // An earlier version created it readable for all users.
     let _ = open.set_permissions(Permissions::from_mode(0o600));
     Ok(open)
@@ -144,10 +150,19 @@ enum LockHolder {
 
 impl LockHolder {
     fn of(lock: &Path) -> Self {
-        let written = fs::read_to_string(lock).ok().filter(|text| !text.is_empty());
-        // The file is empty if its disk is full.
-        let by_kernel = || Some(format!("{}\n{}\n", holder_by_kernel(lock)?, own_numbers()));
-        let text = written.or_else(by_kernel).unwrap_or_default();
+        let written = fs::read_to_string(lock).unwrap_or_default();
+        let holder = Self::named_in(&written);
+        // The file is empty if its disk is full, and names an earlier holder if it is read-only.
+        if (written.is_empty() || holder == Self::Dead && is_read_only(lock))
+            && let Some(pid) = holder_by_kernel(lock)
+        {
+            return Self::named_in(&format!("{pid}\n{}\n", own_numbers()));
+        }
+        holder
+    }
+
+    /// `text` is the content of a lock file.
+    fn named_in(text: &str) -> Self {
         let mut lines = text.lines();
         let Some(pid) = lines.next().and_then(|pid| pid.parse().ok()) else { return Self::Unknown };
         if parent::is_dying(Pid::from_raw(pid)) {
@@ -168,6 +183,11 @@ impl LockHolder {
             Err(_) => Self::Unknown,
         }
     }
+}
+
+fn is_read_only(file: &Path) -> bool {
+    let opened = fs::OpenOptions::new().write(true).open(file);
+    opened.is_err_and(|error| error.kind() == io::ErrorKind::ReadOnlyFilesystem)
 }
 
 /// Returns the process that has locked this file, if it can be seen from here.

@@ -133,6 +133,14 @@ impl SmallDisk {
         }
     }
 
+    /// Makes the disk read-only until the result is dropped, like a file system after an error. Files
+    /// that are open can still be written.
+    pub(crate) fn read_only(&self) -> Self {
+        let at = self.at.display().to_string();
+        run("mount", &["--bind", "-o", "ro", &at, &at]).expect("it was mounted in the same way");
+        Self { at: self.at.clone(), mounted: true }
+    }
+
     /// Frees space again.
     pub(crate) fn empty(&self, bed: &Bed, index: usize) {
         if !self.mounted {

@@ -1,11 +1,12 @@
-//! Run directories that are full, or in which the marker cannot be written (PROTOCOL.md 4, X5).
+//! Run directories that are full or read-only, or in which the marker cannot be written (PROTOCOL.md 4, X5).
 
 use std::fs;
 use std::path::PathBuf;
 
 use control::interface::{Resign, Switchover};
 use control::model::{Level, Status};
-use harness::{Bed, Seen};
+use harness::judge::Line;
+use harness::{Bed, Seen, until};
 use nix::sys::signal::{Signal, kill};
 
 use crate::bad_disk::SmallDisk;
@@ -41,6 +42,26 @@ fn a_boss_with_a_full_run_directory_says_so_and_hands_over_in_order() {
     full(&mut bed, false);
     assert_eq!(bed.node(1).executor(), executor, "it was not restarted");
     bed.agree_on(&after);
+    bed.judge(Some(&after));
+}
+
+#[test]
+fn a_boss_whose_main_process_is_killed_demotes_although_its_run_directory_is_read_only() {
+    let mut bed = Bed::prepare(&three());
+    let Some(disk) = SmallDisk::of_run(&bed, 1) else {
+        return println!("SKIPPED a_boss_whose_main_process_is_killed: no right to mount");
+    };
+    bed.start_all().expect("started");
+    let before = bed.make_boss(1);
+    let (name, earlier) = (bed.node(1).name.clone(), bed.lines().len());
+    let read_only = disk.read_only();
+    kill(bed.node(1).executor().expect("it runs"), Signal::SIGKILL).expect("it runs");
+    until("its demote", || {
+        let demotes = |line: &Line| line.node == name && line.event == "demote";
+        bed.lines()[earlier..].iter().any(demotes).then_some(())
+    });
+    drop(read_only);
+    let after = bed.boss_after(&before);
     bed.judge(Some(&after));
 }
 
