@@ -2,7 +2,8 @@
 //! directories from backups of that time while the network is split (M8). No second boss may appear, and a
 //! boss has to be there when the network is whole again.
 //!
-//! Only backups that M8 notices are restored. With any other, a node forgets votes that still count.
+//! Only backups that M8 notices are restored, and only at rest. Otherwise a node forgets votes that
+//! still count.
 
 use election::{Command, HardState, Incarnation, Kind, LastVoters, MemberChange};
 use world::{HostId, SECOND};
@@ -92,17 +93,26 @@ impl World {
         }
     }
 
+    /// Returns whether each member with a vote has the term and the version of the leader on its disk.
+    fn is_at_rest(&self, leader: HostId) -> bool {
+        let led = &self.cluster.hosts[leader].disk;
+        let mut voting =
+            self.cluster.hosts.iter().filter(|it| led.state.members.has_vote(&it.name));
+        voting.all(|it| {
+            it.unsynced.is_none()
+                && (it.disk.term, it.disk.state.version) == (led.term, led.state.version)
+        })
+    }
+
     /// Chooses the hosts and their backups. One voter keeps its state, or the cluster would have to be
     /// founded anew (M7).
     fn choose(&self, backups: &[Backup], random: &mut Random) -> Vec<(HostId, HardState)> {
-        let Some(leader) = self.leader() else { return Vec::new() };
+        let Some(leader) = self.leader().filter(|it| self.is_at_rest(*it)) else {
+            return Vec::new();
+        };
         let (hosts, state) = (&self.cluster.hosts, &self.cluster.hosts[leader].disk.state);
         let kind = |host: HostId| state.members.find(&hosts[host].name).map(|it| it.kind);
-        let can_go_on = |host: &HostId| {
-            kind(*host) == Some(Kind::Voter)
-                && self.is_intact(*host)
-                && hosts[*host].disk.state.version == state.version
-        };
+        let can_go_on = |host: &HostId| kind(*host) == Some(Kind::Voter) && self.is_intact(*host);
         let voters: Vec<_> = (0..hosts.len()).filter(can_go_on).collect();
         if voters.is_empty() {
             return Vec::new();
