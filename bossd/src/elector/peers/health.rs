@@ -57,6 +57,10 @@ pub struct Health {
     /// The servers with a vote that it is connected to, if it has a vote. An extension: [`VOTERS`].
     #[serde(skip)]
     pub voters: Vec<String>,
+    /// Whether the cluster has a store that it does not ask. It may get its vote before its next report. An
+    /// empty extension: [`IGNORES_STORE`].
+    #[serde(skip)]
+    pub ignores_store: bool,
 }
 
 /// A problem that a node reports to its peers, so that their status shows it too.
@@ -121,6 +125,7 @@ impl Health {
         extensions.extend(self.score.map(|score| (SCORE, to_bytes(&score))));
         extensions.extend(self.boss.as_ref().map(|boss| (BOSS, to_bytes(boss))));
         extensions.extend(self.has_address.then(|| (HAS_ADDRESS, Vec::new())));
+        extensions.extend(self.ignores_store.then(|| (IGNORES_STORE, Vec::new())));
         extensions.extend(list_of(VOTERS, self.voters.clone()));
         let observers = self.observers.as_ref().filter(|bytes| bytes.len() <= LONGEST_EXTENSION);
         extensions.extend(observers.map(|bytes| (OBSERVERS, bytes.to_vec())));
@@ -140,6 +145,7 @@ impl Health {
         health.score = extensions.get(&SCORE).map(|score| from_bytes(score)).transpose()?;
         health.boss = extensions.get(&BOSS).map(|boss| from_bytes(boss)).transpose()?;
         health.has_address = extensions.contains_key(&HAS_ADDRESS);
+        health.ignores_store = extensions.contains_key(&IGNORES_STORE);
         health.voters = list_in(&extensions, VOTERS)?;
         health.observers = match extensions.get(&OBSERVERS) {
             Some(bytes) if bytes.len() > LONGEST_EXTENSION => {
@@ -211,6 +217,8 @@ const BOSS: u16 = 8;
 const HAS_ADDRESS: u16 = 9;
 /// The number of the extension with [`Health::voters`].
 const VOTERS: u16 = 10;
+/// The number of the extension that stands for [`Health::ignores_store`].
+const IGNORES_STORE: u16 = 11;
 const MOST_ALARMS: usize = 32;
 /// In bytes.
 const LONGEST_TEXT: usize = 4 * 1024;
@@ -248,6 +256,7 @@ mod tests {
             score: Some(-7),
             boss: Some((9, "alpha".to_owned())),
             has_address: true,
+            ignores_store: true,
             ..health
         };
         let lost = vec![lost("gamma: its job may still be active")];
@@ -264,6 +273,7 @@ mod tests {
             score: None,
             boss: None,
             has_address: false,
+            ignores_store: false,
             ..health
         };
         assert_eq!(old, without);

@@ -7,6 +7,7 @@ use ::store::Expiry;
 use ::store::probe::ProbeResult;
 use election::{
     Moment, Node, NodeId, Proxy, Span, Standing, StoreAnswer, StoreOrder, StoreRequest, StoreView,
+    Version,
 };
 use tracing::{info, warn};
 
@@ -39,6 +40,8 @@ pub(super) struct Seat {
     pub(super) is_unborn: bool,
     /// The last answer showed no record at all, although the cluster knows one.
     is_missing: bool,
+    /// The version in the record of the last answer, if the cluster does not know its incarnation.
+    unbound: Option<Version>,
     /// The last answer, if the name of the store was not found. The proxy waits less than a look-up does,
     /// and would blame the store for a silent name server.
     no_address: Option<String>,
@@ -72,6 +75,7 @@ impl Seat {
             probing: Probing::default(),
             is_unborn: false,
             is_missing: false,
+            unbound: None,
             no_address: None,
             rival: LastRival::default(),
             signature: SignatureWait::default(),
@@ -270,6 +274,12 @@ impl Seat {
         };
         let has_lived = || node.state().members.find(&self.store)?.incarnation;
         self.is_missing = matches!(answer, StoreAnswer::Missing) && has_lived().is_some();
+        self.unbound = match answer {
+            StoreAnswer::Found { record, .. } if has_lived() != Some(record.incarnation) => {
+                Some(record.state.version)
+            }
+            _ => None,
+        };
     }
 
     /// A connection that is kept may still work with such credentials, but a failover can need a new one.
@@ -299,6 +309,7 @@ impl Seat {
             unfit,
             cannot_write,
             is_missing: self.is_missing,
+            unbound: self.unbound,
             failing_since_s: self.failing_since.map(|(_, wall_s)| wall_s),
             failing_for: self.failing_since.map(|(at, _)| at.elapsed(now)),
             checked_s,

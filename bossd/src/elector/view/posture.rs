@@ -19,7 +19,7 @@ use crate::elector::observers::follow::DETACHED;
 
 pub use alarms::{add_to_members, not_ready, of_lost, still_active};
 pub use certificate::{CertificateEnd, EXPIRES_SOON_DAYS, ends};
-pub(super) use store_findings::{broke_its_word, denies_store, has_store_vote, in_use};
+pub(super) use store_findings::{broke_its_word, cannot_use, denies_store, has_store_vote, in_use};
 pub use this_node::{of_this_node, slow_demote, too_many_processes};
 
 /// The election thread publishes the facts for the status at least once a second. If a status is

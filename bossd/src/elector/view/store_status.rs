@@ -2,7 +2,7 @@
 //! connection: its answers to this node take their place.
 
 use control::model::{Member, Presence, Status, StorePromise, StoreStatus};
-use election::{ClusterState, NodeId, Snapshot, Span, StoreView, Timing};
+use election::{ClusterState, NodeId, Snapshot, Span, StoreView, Timing, Version};
 
 /// N7: a record that no leader needs is read every five minutes. The rest is for a slow answer.
 const ANSWERS_WITHIN: Span = Span::from_secs(310);
@@ -28,6 +28,8 @@ pub struct StoreFacts {
     pub cannot_write: bool,
     /// The store has no record, although the cluster knows one.
     pub is_missing: bool,
+    /// The version in the record, if that has no vote in this node's state.
+    pub unbound: Option<Version>,
     /// When the trouble in the view began, in seconds since 1970.
     pub failing_since_s: Option<u64>,
     /// How long ago that was.
@@ -82,6 +84,7 @@ pub(super) fn complete(member: &mut Member, facts: Option<&StoreFacts>, snapshot
         unfit,
         cannot_write,
         is_missing,
+        unbound,
         failing_since_s,
         failing_for,
         checked_s,
@@ -118,8 +121,12 @@ pub(super) fn complete(member: &mut Member, facts: Option<&StoreFacts>, snapshot
     let took = view.answered.map(|_| *took);
     member.rtt_us = took.map(|took| took.as_nanos() / 1_000);
     // A single failure is repeated, and changes nothing.
-    let trouble =
-        (!votes).then(|| trouble.unwrap_or_else(|| without_vote(view, *is_missing).to_owned()));
+    let trouble = (!votes).then(|| {
+        // N9: no leader replaces such a record.
+        let is_later =
+            snapshot.leader.is_some() && unbound.is_some_and(|it| it.term > snapshot.term);
+        trouble.unwrap_or_else(|| without_vote(view, *is_missing, is_later).to_owned())
+    });
     member.vote_lost = trouble.clone().filter(|_| member.connected);
     member.store = Some(StoreStatus {
         answered_ms: view.answered.map(Span::as_millis),
@@ -143,10 +150,15 @@ pub(super) fn complete(member: &mut Member, facts: Option<&StoreFacts>, snapshot
 }
 
 /// Returns why a record has no vote although nothing has failed (N9).
-fn without_vote(view: &StoreView, is_missing: bool) -> &'static str {
+fn without_vote(view: &StoreView, is_missing: bool, is_later: bool) -> &'static str {
     match view.answered {
         None => "the store has not answered yet",
         Some(_) if is_missing => MISSING,
+        Some(_) if is_later => {
+            "the record is from a later cluster with the same name and authority, such as a trial: use \
+             another key. If that cluster no longer exists, delete the object, and run `bossctl reload` on \
+             the boss"
+        }
         Some(_) => {
             "the record gets its vote when both servers have been connected for some seconds. If \
              they are and this stays, run `bossctl reload` on the boss"
@@ -159,13 +171,20 @@ mod tests {
     use std::sync::Arc;
 
     use control::model::Level;
-    use election::{Address, Kind, Members, Moment, PeerView};
+    use election::{Address, Kind, Members, Moment, PeerView, Term};
 
     use super::*;
+    use crate::elector::peers::health::Health;
     use crate::elector::view::explain::tests::{background, snapshot};
+    use crate::elector::view::picture::Picture;
 
     /// Beta's view: alpha leads, and gamma is a store.
     fn with_store(facts: Option<StoreFacts>, is_linked: bool) -> Status {
+        painted(facts, is_linked, None).status().clone()
+    }
+
+    /// The same, with a report of alpha.
+    fn painted(facts: Option<StoreFacts>, is_linked: bool, alpha_says: Option<Health>) -> Picture {
         let mut snapshot = snapshot();
         let members = snapshot.state.members.iter().map(|(name, member)| {
             let mut member = member.clone();
@@ -183,8 +202,10 @@ mod tests {
         snapshot.peers.push(PeerView { node: gamma, connected: is_linked, ..alpha });
         let mut background = background(Ok(()));
         background.store = facts;
-        let picture = background.paint(Moment::default(), snapshot, Vec::new());
-        picture.status().clone()
+        if let Some(health) = alpha_says {
+            background.set_health(NodeId::new("alpha"), health);
+        }
+        background.paint(Moment::default(), snapshot, Vec::new())
     }
 
     fn facts() -> StoreFacts {
@@ -220,6 +241,29 @@ mod tests {
         assert!(!store(&status).connected);
         let wanted = "beta cannot use gamma: since 2026-09-21 14:13:20 UTC, 503";
         assert!(reasons(&status).contains(wanted), "{}", reasons(&status));
+    }
+
+    #[test]
+    fn a_voter_cannot_use_the_store_while_its_last_report_is_from_before_it_asked_it() {
+        for (facts_of_sender, is_told) in [(None, true), (Some(facts()), false)] {
+            let ignores_store = painted(facts_of_sender, true, None).health().ignores_store;
+            let health = Health { ignores_store, ..Health::default() };
+            let told = reasons(painted(Some(facts()), true, Some(health)).status());
+            assert_eq!(
+                told.contains("alpha cannot use gamma: it has not asked"),
+                is_told,
+                "{told}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_record_that_no_leader_replaces_has_to_be_deleted() {
+        for (later, remedy) in [(0, "the record gets its vote when"), (1, "delete the object")] {
+            let unbound = Some(Version { term: Term(snapshot().term.0 + later), index: 1 });
+            let told = reasons(&with_store(Some(StoreFacts { unbound, ..facts() }), false));
+            assert!(told.contains(remedy), "{told}");
+        }
     }
 
     #[test]

@@ -3,11 +3,12 @@
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt;
+use std::time::Duration;
 
 use bossctl::playground::cluster::Plan;
 use control::model::{Kind, Level, Member, Standing, Status};
 use harness::store::{Mood, READER, StoreServer, TIE, is_free, with_record};
-use harness::{Acting, Bed, agreed, until};
+use harness::{Acting, Bed, agreed, until, until_closely};
 
 use crate::bad_disk::SmallDisk;
 use crate::disk::same_version;
@@ -194,6 +195,29 @@ pub(crate) fn with_observer(store: &StoreServer) -> Bed {
     let bed = Bed::prepare(&with_record(plan, &store.address("web")));
     with_s3_keys(&bed);
     bed
+}
+
+#[test]
+fn a_pair_is_not_safe_before_its_new_voter_has_checked_the_store() {
+    let store = StoreServer::start();
+    let mut bed = with_observer(&store);
+    bed.start_all().expect("started");
+    let boss = ready(&mut bed);
+    let changes = |bed: &Bed, command: &[&str]| {
+        until("a change", || (ctl(bed, boss.index, command).0 == Some(0)).then_some(()));
+    };
+    changes(&bed, &["member", "remove", &bed.node(1 - boss.index).name]);
+    // The check takes many requests.
+    store.set(Mood::Slow(Duration::from_millis(100)));
+    changes(&bed, &["member", "set-kind", "gamma", "voter"]);
+    let votes = |status: &Status| status.member("gamma").is_some_and(Member::votes_now);
+    let status = until_closely("its vote", || Some(bed.status_of(boss.index)).filter(votes));
+    let told = status.posture.reasons.concat();
+    assert!(told.contains("gamma cannot use tie"), "{told}");
+    store.set(Mood::Good);
+    bed.until("SAFE", |seen| {
+        (seen[boss.index].status()?.posture.level == Level::Safe).then_some(())
+    });
 }
 
 /// M7: the replaced server does not know the one that has signed the record.

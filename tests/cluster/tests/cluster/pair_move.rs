@@ -1,18 +1,19 @@
 //! The record of two servers moves to another store, by the steps of boss-witness(7).
 
-use std::io;
+use std::time::SystemTime;
+use std::{fs, io};
 
 use bossctl::ca;
-use control::model::{Level, Status};
+use control::model::{Level, Member, Status};
 use harness::store::{Mood, StoreServer, TIE};
-use harness::{Acting, Bed};
+use harness::{Acting, Bed, until};
 
 use crate::members::changed;
 use crate::pair::{ready, start, tie, with_credentials};
 use crate::reloading::reload;
 use crate::remedies::edit;
 use crate::renewing::let_sign;
-use crate::steps::all_say;
+use crate::steps::{all_say, stop_all};
 
 /// Moves the record to a new store, and waits until both servers know that.
 fn move_from(old: &StoreServer, bed: &mut Bed) -> StoreServer {
@@ -42,6 +43,38 @@ fn the_old_store_is_not_needed_after_a_move() {
     let _new = move_from(&old, &mut bed);
     old.set(Mood::Away);
     fails_over_when_safe(&mut bed, &boss);
+}
+
+#[test]
+fn the_record_that_a_later_cluster_has_left_gets_no_vote_until_it_is_deleted() {
+    let (store, mut bed, boss) = start();
+    let (web, trial) = (store.address("web"), store.address("trial"));
+    let exchange = |bed: &mut Bed, addresses: [&str; 2], [aside, back]: [&str; 2]| {
+        stop_all(bed);
+        for dir in [0, 1].map(|index| &bed.node(index).dir) {
+            edit(&dir.join("cluster.toml"), addresses[0], addresses[1]);
+            for part in ["state", "tls/node.cluster", "run/acting"] {
+                let moved = |end: &str| dir.join(format!("{part}.{end}"));
+                fs::rename(dir.join(part), moved(aside)).expect("ours");
+                // The trial has nothing to put back.
+                let _ = fs::rename(moved(back), dir.join(part));
+            }
+        }
+        bed.start_all().expect("started");
+        ready(bed)
+    };
+    // The first term of a cluster is the time of day. A restart adds a few.
+    let wall_s = || SystemTime::UNIX_EPOCH.elapsed().expect("after 1970").as_secs();
+    until("a later time", || (wall_s() > boss.epoch + 12).then_some(()));
+    let later = exchange(&mut bed, [&web, &trial], ["real", "trial"]);
+    let boss = exchange(&mut bed, [&trial, &web], ["trial", "real"]);
+    assert!(boss.epoch < later.epoch, "{boss:?}, {later:?}");
+
+    changed(&bed, 0, &["set-address", TIE, &trial]);
+    all_say(&mut bed, "what to do", |it| it.posture.reasons.concat().contains("delete the object"));
+    store.delete("trial");
+    assert!(reload(&bed, boss.index).taken);
+    all_say(&mut bed, "its vote", |status| tie(status).is_some_and(Member::votes_now));
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! What a node learns about the other members: from them, from the leader and by its connections.
 
-use election::{Members, NodeId};
+use control::model::{Alarm, Level};
+use election::{Members, NodeId, Snapshot};
 
 use super::Background;
 use crate::clock;
@@ -9,7 +10,7 @@ use crate::elector::orders::MemberWarnings;
 use crate::elector::peers::health::{Health, LostMember};
 use crate::elector::peers::presence::PresenceReport;
 use crate::elector::store::Rival;
-use crate::elector::view::posture::{broke_its_word, denies_store};
+use crate::elector::view::posture::{broke_its_word, cannot_use, denies_store};
 use crate::elector::view::store_status::MISSING;
 use crate::ipc::Part;
 use crate::state::directory::HAS_TO_WRITE;
@@ -38,8 +39,28 @@ impl Background {
         let (tie, _) = members.store()?;
         let lacks = |server: &NodeId| {
             self.has_alarm(server, |text| denies_store(text, server.as_str(), tie.as_str()))
+                || self.ignores_store(server)
         };
         members.voting().any(lacks).then_some(tie)
+    }
+
+    fn ignores_store(&self, server: &NodeId) -> bool {
+        self.healths.of(server).is_some_and(|health| health.ignores_store)
+    }
+
+    /// Returns an alarm for each server that has got its vote since its last report. That report
+    /// could not say whether the server can use the store.
+    pub(super) fn new_to_store<'a>(
+        &'a self,
+        snapshot: &'a Snapshot,
+    ) -> impl Iterator<Item = (&'a str, Alarm)> {
+        let members = &snapshot.state.members;
+        let voters = snapshot.peers.iter().filter(|it| it.connected && members.has_vote(&it.node));
+        voters.filter(|it| self.ignores_store(&it.node)).filter_map(|it| {
+            let (server, (tie, _)) = (it.node.as_str(), members.store()?);
+            let text = format!("{}it has not asked it yet", cannot_use(server, tie.as_str()));
+            Some((server, Alarm { level: Level::Degraded, text }))
+        })
     }
 
     /// Returns what the members have told that matters for a command.

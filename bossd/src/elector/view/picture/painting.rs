@@ -108,7 +108,8 @@ impl Background {
         status.alarms.extend(detached);
         let own = self.address_alarms(now, snapshot);
         let own = own.iter().map(|alarm| (snapshot.me.as_str(), alarm.shown()));
-        let reported: Vec<_> = own.chain(self.healths.alarms(now)).collect();
+        let reported: Vec<_> =
+            own.chain(self.healths.alarms(now)).chain(self.new_to_store(snapshot)).collect();
         status.alarms.extend(reported.iter().map(|(_, alarm)| alarm.clone()));
         if snapshot.leader.is_some() {
             let short = self.short_roles.alarms(now, &state.timing, &status);
@@ -195,6 +196,7 @@ impl Background {
             has_address: !self.config.addresses.is_empty(),
             boss: snapshot.boss.as_ref().map(|(node, epoch)| (epoch.0, node.to_string())),
             voters: connected_voters(snapshot),
+            ignores_store: snapshot.state.members.store().is_some() && self.store.is_none(),
         }
     }
 

@@ -61,7 +61,7 @@ pub(super) fn unchecked(status: &Status) -> Option<(Level, String)> {
 
 /// Returns the beginning of an alarm. The other server recognises the alarm by it, so it must stay the
 /// same in later versions.
-fn cannot_use(server: &str, tie: &str) -> String {
+pub(in crate::elector::view) fn cannot_use(server: &str, tie: &str) -> String {
     format!("{server} cannot use {tie}: ")
 }
 
