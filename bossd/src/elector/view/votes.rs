@@ -21,7 +21,9 @@ pub(super) fn advice(status: &Status) -> Option<String> {
             return Some(format!("two voters survive no loss: {} has no vote yet", third.name));
         }
         if quorum.voters == 2 && status.members.iter().any(|it| it.voter && it.store.is_some()) {
-            let observer = status.members.iter().find(|it| it.kind == Kind::Observer);
+            // An attached observer lists itself, although it is no member.
+            let observer =
+                status.members.iter().find(|it| it.kind == Kind::Observer && !it.is_attached());
             let or =
                 observer.map(|it| format!(", or run `bossctl member set-kind {} voter`", it.name));
             return Some(format!(
@@ -364,6 +366,9 @@ mod tests {
             voter: false,
             ..alone.members[0].clone()
         });
+        let mut attached = alone.clone();
+        attached.members[2].address = "127.0.0.1:0".to_owned();
+        assert!(advice(&attached).is_some_and(|text| !text.contains("set-kind")));
         assert!(advice(&alone).is_some_and(|text| text.ends_with("set-kind c voter`")));
     }
 

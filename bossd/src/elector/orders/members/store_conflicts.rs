@@ -27,6 +27,8 @@ pub(super) fn conflict(change: &MemberChange, state: &ClusterState) -> Option<Re
         MemberChange::SetKind { node, kind } if is_store(node) => {
             (*kind != Kind::Witness).then(|| no_server(node))
         }
+        // The core says that it is no member.
+        MemberChange::SetKind { node, .. } if find(node).is_none() => None,
         MemberChange::Add { node, kind, .. } | MemberChange::SetKind { node, kind } => {
             third_server(node, *kind, state)
         }
@@ -36,6 +38,7 @@ pub(super) fn conflict(change: &MemberChange, state: &ClusterState) -> Option<Re
 }
 
 /// Returns why the store would be of no use after this command: for its place, or for the lease.
+/// It also refuses to drain the store, which would have no effect.
 pub(in crate::elector) fn useless_store(
     command: &Command,
     state: &ClusterState,
@@ -63,6 +66,10 @@ pub(in crate::elector) fn useless_store(
                 new.timing.lease
             )
         }
+        Command::Drain { node, .. } if state.members.find(node)?.address.is_store() => format!(
+            "{node} is a record in a store, which never becomes boss: it needs no drain. While both \
+             servers run, the store can be away"
+        ),
         _ => return None,
     };
     Some(Refusal::new(RefusalKind::Refused, why))
@@ -146,6 +153,17 @@ mod tests {
     }
 
     #[test]
+    fn only_a_server_can_be_drained() {
+        let refusal = |node| {
+            let (node, reason) = (NodeId::new(node), String::new());
+            let drain = Command::Drain { node, until: None, reason, force: true };
+            useless_store(&drain, &state(&["alpha", "beta", "tie"]), &[])
+        };
+        assert!(refusal("tie").is_some_and(|it| it.text.contains("needs no drain")));
+        assert!(refusal("alpha").is_none() && refusal("gamma").is_none());
+    }
+
+    #[test]
     fn a_store_is_the_third_vote_of_two_servers_and_of_no_other_number() {
         let (two, three) = (state(&["alpha", "beta"]), state(&["alpha", "beta", "gamma"]));
         let with_store = state(&["alpha", "beta", "tie"]);
@@ -171,6 +189,7 @@ mod tests {
             (&two, add("gamma", Kind::Voter)),
             (&with_store, add("gamma", Kind::Observer)),
             (&with_store, MemberChange::Remove { node: NodeId::new("beta") }),
+            (&with_store, MemberChange::SetKind { node: NodeId::new("betta"), kind: Kind::Voter }),
             (&with_store, MemberChange::SetKind { node: NodeId::new("beta"), kind: Kind::Voter }),
         ] {
             assert_eq!(conflict(&change, state), None, "{change:?}");
