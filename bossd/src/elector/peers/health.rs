@@ -15,6 +15,7 @@ use crate::state::extensions::{decode, encode, from_bytes, to_bytes};
 
 /// Facts that only the member itself can know. The texts are for operators and name the member.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a fact of its own")]
 pub struct Health {
     pub version: String,
     /// Whether it can store a vote, so that its vote counts.
