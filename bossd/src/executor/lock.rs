@@ -99,13 +99,19 @@ fn try_to_take(
             Err((_, Errno::EWOULDBLOCK))
                 if from_dead && LockHolder::of(path) == LockHolder::Dead =>
             {
+                match fs::remove_file(path) {
+                    // The holder may be a clean-up that could not write its name either.
+                    Err(error) if error.kind() == io::ErrorKind::ReadOnlyFilesystem => {
+                        return Ok(None);
+                    }
+                    removed => removed?,
+                }
                 warn!(
                     message_id = journal::HELD_WHEN_DEAD,
                     "{}: the previous bossd is dead, but the kernel still holds its lock: \
                      replacing the lock. A disk may not answer: see ps -eLo pid,stat,wchan,comm",
                     path.display()
                 );
-                fs::remove_file(path)?;
             }
             Err((_, Errno::EWOULDBLOCK)) => return Ok(None),
             Err((_, errno)) => return Err(errno.into()),
@@ -152,8 +158,8 @@ impl LockHolder {
     fn of(lock: &Path) -> Self {
         let written = fs::read_to_string(lock).unwrap_or_default();
         let holder = Self::named_in(&written);
-        // The file is empty if its disk is full, and names an earlier holder if it is read-only.
-        if (written.is_empty() || holder == Self::Dead && is_read_only(lock))
+        // The file is empty if its disk is full, and names an earlier holder if that was read-only.
+        if (written.is_empty() || holder == Self::Dead)
             && let Some(pid) = holder_by_kernel(lock)
         {
             return Self::named_in(&format!("{pid}\n{}\n", own_numbers()));
@@ -183,11 +189,6 @@ impl LockHolder {
             Err(_) => Self::Unknown,
         }
     }
-}
-
-fn is_read_only(file: &Path) -> bool {
-    let opened = fs::OpenOptions::new().write(true).open(file);
-    opened.is_err_and(|error| error.kind() == io::ErrorKind::ReadOnlyFilesystem)
 }
 
 /// Returns the process that has locked this file, if it can be seen from here.
@@ -246,13 +247,22 @@ mod tests {
         }
         let gone = format!("{}\n{}\n", one_that_is_gone(), own_numbers());
         for text in [format!("{}\n", dead.id()), gone] {
-            let held = held(&path, &text);
+            fs::write(&path, &text).expect("ours");
+            // For the kernel too, the holder is a process that has ended.
+            let held = open(&path).expect("ours");
+            let mut locks = std::process::Command::new("flock");
+            let locked = locks.arg("0").stdin(held.try_clone().expect("a descriptor")).status();
+            assert!(locked.expect("flock of util-linux").success());
             let takers = [(); 4].map(|()| {
                 let directory = home.path().to_owned();
                 thread::spawn(move || take(&directory))
             });
             let taken = takers.map(|taker| taker.join().expect("it ended"));
             assert_eq!(taken.iter().filter(|taken| taken.is_ok()).count(), 1, "{text}: {taken:?}");
+            assert_ne!(
+                held.metadata().map(|it| it.ino()).ok(),
+                path.metadata().map(|it| it.ino()).ok()
+            );
             drop(held);
             assert!(
                 matches!(take(home.path()), Err(ExecutorError::Running(_))),
@@ -294,6 +304,9 @@ mod tests {
         let mut clean_up = clean_up.spawn().expect("flock of util-linux");
         let mut said = clean_up.stdout.take().expect("a pipe");
         io::Read::read_exact(&mut said, &mut [0]).expect("it has the lock");
+        assert_eq!(LockHolder::of(&path), LockHolder::CleanUp);
+        // The disk was read-only, so the file still names the executor.
+        fs::write(&path, format!("{}\n{}\n", one_that_is_gone(), own_numbers())).expect("ours");
         assert_eq!(LockHolder::of(&path), LockHolder::CleanUp);
         drop(clean_up.stdin.take());
         clean_up.wait().expect("ours");
