@@ -42,33 +42,37 @@ pub(super) fn read_by(program: &Path, arguments: &[String]) -> Option<PathBuf> {
     read_by(program, arguments)
 }
 
-/// Returns whether a program such as nice(1) executes the file that [`behind`] finds. In `timeout 5
-/// cat /etc/x`, that file is only an argument.
+/// Returns whether a program such as nice(1) executes the file that [`behind`] finds.
 pub(super) fn is_executed(program: &Path, arguments: &[String]) -> bool {
-    let Some(file) = behind(program, arguments) else { return false };
-    let is_of_starter = |word: &String| {
-        word.starts_with(|first: char| first == '-' || first.is_ascii_digit())
-            || word.contains('=')
-            || STARTERS.contains(&name_of(word))
-    };
-    let mut before = arguments.iter().take_while(|word| Path::new(word) != file);
-    read_by(program, arguments).is_none() && before.all(is_of_starter)
+    behind(program, arguments).is_some() && read_by(program, arguments).is_none()
 }
 
-/// Returns the program that a program such as env(1) or nice(1) starts, with its arguments.
-fn started_by<'a>(program: &Path, arguments: &'a [String]) -> Option<(&'a Path, &'a [String])> {
-    if !STARTERS.contains(&name_of(program.to_str()?)) {
-        return None;
+/// Returns the program that a program such as env(1) or nice(1) starts, with its arguments. In `timeout
+/// 5 rm /run/x`, that is `rm`.
+fn started_by<'a>(program: &Path, mut words: &'a [String]) -> Option<(&'a Path, &'a [String])> {
+    let name = name_of(program.to_str()?);
+    let (_, short, long) = STARTERS.iter().find(|(starter, ..)| *starter == name)?;
+    let mut lacks_time = name == "timeout";
+    loop {
+        let word = words.split_off_first()?;
+        let has_value = if let Some(option) = word.strip_prefix("--") {
+            long.contains(&option)
+        } else if let Some(letters) = word.strip_prefix('-') {
+            // The value may be in the same word, as in -n5.
+            letters.find(|letter| short.contains(letter)).is_some_and(|at| at + 1 == letters.len())
+        } else if std::mem::take(&mut lacks_time) || name == "env" && word.contains('=') {
+            false
+        } else {
+            return Some((Path::new(word), words));
+        };
+        if name == "env" && (word.starts_with("-S") || word.starts_with("--split-string")) {
+            // The program is inside of a word.
+            return None;
+        }
+        if has_value {
+            words.split_off_first();
+        }
     }
-    // Options and their values, variables and times may come first.
-    let next = arguments.iter().position(|word| {
-        let name = name_of(word);
-        word.starts_with('/')
-            || INTERPRETERS.contains(&name)
-            || STARTERS.contains(&name)
-            || CHANGE_USER.contains(&name)
-    })?;
-    Some((Path::new(&arguments[next]), &arguments[next + 1..]))
 }
 
 /// Returns the name of a program without its version: python for /usr/bin/python3.11.
@@ -83,10 +87,16 @@ const INTERPRETERS: &[&str] = &[
     "sh", "ash", "bash", "dash", "ksh", "mksh", "zsh", "python", "perl", "ruby", "php", "lua",
     "node", "tclsh",
 ];
-/// Programs that start the program in their arguments.
-const STARTERS: &[&str] = &["env", "nice", "ionice", "nohup", "setsid", "timeout"];
-/// Programs that run a script as another user, who may own it.
-const CHANGE_USER: &[&str] = &["sudo", "su", "runuser", "setpriv"];
+/// Programs that start the program in their arguments, with their short and long options that take a value.
+/// sudo(8) is not among them: the other user may own the script.
+const STARTERS: &[(&str, &str, &[&str])] = &[
+    ("env", "aCu", &["argv0", "chdir", "unset"]),
+    ("nice", "n", &["adjustment"]),
+    ("ionice", "cn", &["class", "classdata"]),
+    ("nohup", "", &[]),
+    ("setsid", "", &[]),
+    ("timeout", "ks", &["kill-after", "signal"]),
+];
 
 #[cfg(test)]
 mod tests {
@@ -126,6 +136,13 @@ mod tests {
             ("/usr/bin/env python3 -m notify /var/lib/state", None),
             ("/usr/bin/sudo -u deploy /home/deploy/x.sh", None),
             ("/usr/bin/timeout 5 sudo -u deploy /home/deploy/x.sh", None),
+            ("/usr/bin/timeout -k 1 --signal KILL 5 /ka/x.sh", Some("/ka/x.sh")),
+            ("/usr/bin/ionice -c2 -tn 7 nice -5 /ka/x.sh", Some("/ka/x.sh")),
+            ("/usr/bin/env -i -C /ka A=/b /ka/x.sh", Some("/ka/x.sh")),
+            ("/usr/bin/timeout 5 rm -f /run/flag", None),
+            ("/usr/bin/env touch /run/flag", None),
+            ("/usr/bin/env -S touch /run/flag", None),
+            ("/usr/bin/nice cp /dev/null /bin/sh /run/flag", None),
             ("/bin/sh -c true", None),
             ("/usr/bin/perl -e 1", None),
             ("/bin/sh", None),
