@@ -40,7 +40,7 @@ impl Record {
         Self { path: run_directory.join("addresses"), is_name }
     }
 
-    /// The last role of this node, after its epoch.
+    /// The last role of this node, after its epoch. A second line has its fence window, before the unit.
     pub(super) fn of_role(run_directory: &Path) -> Self {
         let has_epoch = |line: &str| {
             line.split_once(' ').is_some_and(|(epoch, _)| epoch.parse::<u64>().is_ok())

@@ -232,7 +232,8 @@ impl Daemon {
         let config = Rc::new(config);
         let before = &self.environment.config.hooks;
         // X2: an urgent demote keeps the escalation with which it began.
-        let escalates_otherwise = config.hooks.on_fence_failure != before.on_fence_failure
+        let cleans_up_otherwise = (config.hooks.on_fence_failure != before.on_fence_failure
+            || config.hooks.directory != before.directory)
             && self.machine.borrow().emergency_end().is_none();
         logging::set_level(config.log.level);
         let (escalation, graceful) = (config.hooks.escalation_budget(), config.hooks.timeout);
@@ -252,10 +253,10 @@ impl Daemon {
         if self.machine.borrow().is_idle() || self.promote_waits() {
             self.keep_configuration();
         } else if let Some(sources) =
-            self.environment.reloaded.clone().filter(|_| escalates_otherwise)
+            self.environment.reloaded.clone().filter(|_| cleans_up_otherwise)
         {
             let directory = self.environment.config.node.run_directory.clone();
-            self.records.write(move || remembered::keep_escalation(&directory, sources));
+            self.records.write(move || remembered::keep_reload(&directory, sources));
         }
         if let Some(serving) = &mut self.environment.serving {
             serving.tls = anew.tls;

@@ -49,7 +49,8 @@ pub(crate) struct SavedConfig {
     /// restart changes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     started: Option<Sources>,
-    /// The files of a reload since the promote. Only their `on-fence-failure` counts.
+    /// The files of a reload since the promote. Only their `on-fence-failure` counts, and their hooks
+    /// directory for the end of a role. The demote calls the hooks that the promote has recorded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     reloaded: Option<Sources>,
 }
@@ -86,6 +87,7 @@ impl SavedConfig {
         }
         if let Some(Ok(reloaded)) = self.reloaded.as_ref().map(parse) {
             config.hooks.on_fence_failure = reloaded.hooks.on_fence_failure;
+            config.hooks.directory = reloaded.hooks.directory;
         }
         Ok(config)
     }
@@ -134,14 +136,14 @@ impl ConfigSaver {
 }
 
 /// Adds the files of a reload to the saved configuration, with which something is still active.
-pub(crate) fn keep_escalation(run_directory: &Path, sources: Sources) {
+pub(crate) fn keep_reload(run_directory: &Path, sources: Sources) {
     let path = run_directory.join(FILE);
     let added = fs::read(&path).and_then(|bytes| {
         let kept: SavedConfig = serde_json::from_slice(&bytes)?;
         write(run_directory, &SavedConfig { reloaded: Some(sources), ..kept })
     });
     if let Err(error) = added {
-        warn!("{}: {error}: a clean-up would use the former on-fence-failure", path.display());
+        warn!("{}: {error}: a clean-up would use the former [hooks]", path.display());
     }
 }
 

@@ -93,7 +93,11 @@ impl Transitions {
             RoleOrder::Keep { epoch, until, fence_ns } => {
                 if let Some(held) = self.role.held.as_mut().filter(|held| held.role.epoch == epoch)
                 {
+                    let before = held.fence;
                     (held.until, held.fence) = (until.into(), Span::from_nanos(fence_ns));
+                    if held.fence != before {
+                        self.record_role(now);
+                    }
                 }
             }
             RoleOrder::Drop { epoch } => {
@@ -109,7 +113,10 @@ impl Transitions {
 
     fn take_role(&mut self, now: Moment, taken: HeldRole) {
         let role = &taken.role;
-        if self.role.present() != Some(role) {
+        let is_recorded = |held: &HeldRole| held.role == *role && held.fence == taken.fence;
+        let is_recorded = self.role.held.as_ref().is_some_and(is_recorded);
+        let new = (self.role.present() != Some(role)).then(|| role.clone());
+        if new.is_some() {
             self.end_role(now, "the cluster has given it another one");
             if self.role.ending.is_some() || taken.until.over_when_either(now) {
                 // The elector is told that this one is over too, and can give it again.
@@ -120,10 +127,14 @@ impl Transitions {
                 message_id = journal::ROLE_TAKEN,
                 "this server has the role {name}, epoch {epoch}"
             );
-            self.record_role(now, role);
-            self.tasks.worker.send(ToWorker::SharedRole(Some(role.clone())));
         }
         self.role.held = Some(taken);
+        if !is_recorded {
+            self.record_role(now);
+        }
+        if new.is_some() {
+            self.tasks.worker.send(ToWorker::SharedRole(new));
+        }
         self.expect_role_tasks();
     }
 
@@ -202,10 +213,10 @@ impl Transitions {
         if last.is_none() && left.is_empty() {
             return;
         }
-        let until = now.plus(self.config.cluster.state.timing.fence);
+        let (epoch, fence) = last.unwrap_or_default();
+        let until = now.plus(fence.unwrap_or(self.config.cluster.state.timing.fence));
         let tasks = EndingTasks::Running;
-        self.role.ending =
-            Some(EndingRole { epoch: last.unwrap_or_default(), until, right: None, tasks });
+        self.role.ending = Some(EndingRole { epoch, until, right: None, tasks });
         let survivors = self.tasks.worker.survivors_of_roles().clone();
         left.count_among(&survivors);
         let outcomes = self.outcomes.clone();

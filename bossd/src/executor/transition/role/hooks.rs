@@ -11,7 +11,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use election::{Epoch, Moment, Span};
 use tracing::warn;
 
-use super::RoleKeeper;
+use super::{HeldRole, RoleKeeper};
 use crate::config::Config;
 use crate::executor::record::Record;
 use crate::executor::record::records::Records;
@@ -44,29 +44,37 @@ pub(super) struct RoleHooks {
 struct ToldRole(Option<OwnRole>);
 
 impl RoleHooks {
-    /// Learns what the hooks of an earlier bossd know. Returns the epoch of that role.
-    pub(super) fn load(&mut self, config: &Config, records: Records) -> Option<u64> {
+    /// Learns what the hooks of an earlier bossd know. Returns the epoch of that role, and the fence window
+    /// that the cluster had, if that was recorded.
+    pub(super) fn load(
+        &mut self,
+        config: &Config,
+        records: Records,
+    ) -> Option<(u64, Option<Span>)> {
         let record = Record::of_role(&config.node.record_directory());
-        let earlier = record.read().first().and_then(|line| parse(line));
+        let lines = record.read();
+        let earlier = lines.first().and_then(|line| parse(line));
+        let fence = lines.get(1).and_then(|line| line.strip_suffix(" ns")?.parse().ok());
         let unknown = || OwnRole { name: String::new(), epoch: 0 };
         let earlier = earlier.or_else(|| stand_in::had_role().then(unknown));
         self.record = Some((records, record));
         let epoch = earlier.as_ref()?.epoch;
         self.known = Knowledge::of(earlier);
         self.known.doubt();
-        Some(epoch)
+        Some((epoch, fence.map(Span::from_nanos)))
     }
 
     /// Records a role, and the configuration if that is still unsaved.
-    pub(super) fn record(&mut self, now: Moment, role: &OwnRole, saver: Option<ConfigSaver>) {
+    fn record(&mut self, now: Moment, held: &HeldRole, saver: Option<ConfigSaver>) {
         let Some((records, record)) = &self.record else { return };
-        let line = format!("{} {}", role.epoch, role.name);
+        let HeldRole { role, fence, .. } = held;
+        let lines = [format!("{} {}", role.epoch, role.name), format!("{} ns", fence.as_nanos())];
         let (record, has_failed) = (record.clone(), self.has_failed.clone());
         self.again = now.plus(AGAIN);
         records.write(move || {
             let config = saver.map_or(Ok(()), |saver| saver.complete());
             let config = config.map_err(|error| error.to_string());
-            let result = record.keep(&[line]).map_err(|error| error.to_string()).and(config);
+            let result = record.keep(&lines).map_err(|error| error.to_string()).and(config);
             let is_known = has_failed.swap(result.is_err(), Ordering::Relaxed);
             if let (Err(error), false) = (result, is_known) {
                 warn_of_record(&error);
@@ -126,11 +134,12 @@ impl RoleKeeper {
 }
 
 impl Transitions {
-    /// Records the role that begins.
-    pub(super) fn record_role(&mut self, now: Moment, role: &OwnRole) {
+    /// Records the present role.
+    pub(super) fn record_role(&mut self, now: Moment) {
+        let Some(held) = &self.role.held else { return };
         // A shadow saves no configuration.
         let saver = (!self.config.node.shadow).then(|| self.saver.clone());
-        self.role.hooks.record(now, role, saver);
+        self.role.hooks.record(now, held, saver);
     }
 
     /// Returns whether this node has a role, or the hooks have not learned of its end.
@@ -142,9 +151,8 @@ impl Transitions {
     /// Records the present role again if that has failed.
     pub(in crate::executor) fn repeat_role_record(&mut self, now: Moment) {
         let hooks = &self.role.hooks;
-        let is_due = hooks.has_failed.load(Ordering::Relaxed) && hooks.again.over_when_either(now);
-        if let Some(role) = self.role.present().filter(|_| is_due).cloned() {
-            self.record_role(now, &role);
+        if hooks.has_failed.load(Ordering::Relaxed) && hooks.again.over_when_either(now) {
+            self.record_role(now);
         }
     }
 

@@ -128,6 +128,25 @@ fn a_hook_that_hangs_delays_the_next_server_for_the_fence_window_only() {
 }
 
 #[test]
+fn after_a_crash_the_hooks_have_the_last_fence_window_of_the_cluster() {
+    run(async {
+        let mut queue = Queue::new(Bench::new());
+        queue.transitions.end_last_role(clock::now(), Leftovers::default());
+        queue.takes(5, later());
+        let longer = Span::from_secs(77);
+        let keep = RoleOrder::Keep { epoch: 5, until: later().into(), fence_ns: longer.as_nanos() };
+        queue.transitions.handle_role(clock::now(), keep);
+        queue.transitions.records.ask(|| ()).await.expect("written");
+
+        let (mut queue, now) = (Queue::new(queue.bench), clock::now());
+        queue.transitions.end_last_role(now, Leftovers::default());
+        let outcome = queue.outcomes.recv().await.expect("we hold a sender");
+        assert!(queue.transitions.finished(outcome).is_none(), "its tasks have ended");
+        assert_eq!(queue.transitions.role_wake(), Some(now.plus(longer)));
+    });
+}
+
+#[test]
 fn after_a_crash_the_hooks_are_told_that_the_last_role_is_over() {
     run(async {
         let bench = Bench::new();

@@ -198,7 +198,7 @@ fn a_role_that_could_not_be_recorded_is_recorded_later() {
     fs::remove_dir(&in_the_way[first]).expect("ours");
     let record = in_the_way[first].with_extension("");
     let text = until("the record", || fs::read_to_string(&record).ok());
-    assert!(text.ends_with(" green\n"), "{text}");
+    assert!(text.contains(" green\n"), "{text}");
 }
 
 #[test]
@@ -288,4 +288,23 @@ fn a_server_whose_executor_stands_still_leaves_its_place_to_the_next_one() {
     assert_eq!(begun, 1, "it has also begun the role that was over");
     let next = bed.boss_after(&boss);
     bed.judge(Some(&next));
+}
+
+#[test]
+fn after_a_crash_of_the_boss_the_hooks_of_its_last_reload_learn_that_its_role_is_over() {
+    let mut bed = Bed::start(&plan());
+    let first = green(&mut bed, None);
+    bed.make_boss(first);
+    told(&bed, first, "green");
+    let dir = bed.node(first).dir.clone();
+    fs::create_dir(dir.join("other.d")).expect("ours");
+    fs::rename(dir.join("hooks.d/50-role"), dir.join("other.d/50-role")).expect("ours");
+    crate::remedies::edit(&dir.join("node.toml"), "hooks.d", "other.d");
+    assert!(reload(&bed, first).taken);
+    let is_saved = |text: &String| text.contains("other.d");
+    until("a record", || fs::read_to_string(dir.join("run/configuration")).ok().filter(is_saved));
+    kill(bed.node(first).executor().expect("it runs"), Signal::SIGKILL).expect("ours");
+    told(&bed, first, "none");
+    let boss = bed.boss();
+    bed.judge(Some(&boss));
 }
