@@ -248,8 +248,8 @@ const WITHOUT_KIND: &[(&str, &str, &str)] = &[
     ),
     (
         "executor/record/remembered.rs",
-        "{}: {error}: a clean-up would use the former on-fence-failure",
-        "not required; it makes a difference only after a crash and a failed demote",
+        "{}: {error}: a clean-up would use the former [hooks]",
+        "not required; it makes a difference only after a crash",
     ),
     (
         "executor/settings_copy.rs",
@@ -261,11 +261,6 @@ const WITHOUT_KIND: &[(&str, &str, &str)] = &[
         "executor/state_json.rs",
         "/proc/uptime differs from the boot clock: {} is not written",
         "about the type of host, logged once at the start",
-    ),
-    (
-        "executor/followers/mod.rs",
-        "{path}: {error}: a clean-up by hand would not stop {name}",
-        "the service manager's clean-up does; only a manual one must name the target",
     ),
     (
         "executor/followers/mod.rs",

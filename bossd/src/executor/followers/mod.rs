@@ -90,7 +90,7 @@ impl Target {
         let name = if let Some(name) = of_unit {
             // A promote tries again.
             if let Err(why) = keep(&record, &name) {
-                warn!("{why}");
+                warn!(message_id = journal::NOT_RECORDED, "{why}");
             }
             // Some drop-ins for the unit give this process its own mount namespace, such as those for
             // the sandbox of earlier versions.
@@ -260,9 +260,9 @@ impl Target {
         Self { name, program, members, started, is_linked, record, has_links: |_| false }
     }
 
-    /// A unit has been enabled, and no check has seen that.
-    pub(super) fn just_linked(self) -> Self {
-        Self { has_links: |_| true, ..self }
+    /// Replaces the question about links, which the checks here do not ask.
+    pub(super) fn with_links(self, has_links: fn(&str) -> bool) -> Self {
+        Self { has_links, ..self }
     }
 
     /// Returns the hook as a demote does.

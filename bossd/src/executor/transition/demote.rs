@@ -179,7 +179,28 @@ async fn to_demote(
     config: &Config,
     keepalived: &RefCell<KeepalivedState>,
 ) -> Result<Vec<Hook>, String> {
-    let share = limit.deadline.left_until_either(clock::now()).part(SHARE_OF_DISKS);
+    let began = clock::now();
+    let share = limit.deadline.left_until_either(began).part(SHARE_OF_DISKS);
+    let mut hooks = by_records(disks, started, share, config, keepalived).await?;
+    if let Some(target) = disks.skipped_target(&hooks) {
+        // Without an answer the last check counts. That hook would wait for the same disk.
+        let patience = began.plus(share.min(DEMOTE_PATIENCE)).left_until_either(clock::now());
+        let asked = disks.clone();
+        if run_within(patience, move || asked.is_linked()).await == Some(true) {
+            hooks.push(target);
+        }
+    }
+    Ok(hooks)
+}
+
+/// The same by what the promote and the checks have recorded. It waits for disks for `share` at most.
+async fn by_records(
+    disks: &Disks,
+    started: Option<Vec<Hook>>,
+    share: Span,
+    config: &Config,
+    keepalived: &RefCell<KeepalivedState>,
+) -> Result<Vec<Hook>, String> {
     match started {
         Some(started) if !disks.has_target() => Ok(started),
         Some(started) => {

@@ -164,8 +164,7 @@ impl Disks {
             // Units may have begun to follow the boss after the promote, which then did not start
             // their hook.
             if !starts_target(&started) {
-                let is_known = self.followers.read().is_empty() && !self.is_linked();
-                started.extend(self.target_hook(is_known));
+                started.extend(self.target_hook(self.followers.read().is_empty()));
             }
             return Ok(started);
         }
@@ -177,8 +176,7 @@ impl Disks {
         };
         let hooks = kept::of_record(&self.home, &recorded);
         // A short fence window leaves no time to ask systemd again.
-        let nobody_follows =
-            self.followers.known().is_some_and(|units| units.is_empty()) && !self.is_linked();
+        let nobody_follows = self.followers.known().is_some_and(|units| units.is_empty());
         Ok(if nobody_follows { hooks } else { self.with_target(hooks, false) })
     }
 
@@ -220,7 +218,13 @@ impl Disks {
         Ok(hooks)
     }
 
-    fn is_linked(&self) -> bool {
+    /// Returns the hook for the target if it is not among these `hooks`.
+    pub(super) fn skipped_target(&self, hooks: &[Hook]) -> Option<Hook> {
+        self.target_hook(false).filter(|_| !starts_target(hooks))
+    }
+
+    /// Returns whether a unit is linked to the target now. It may have been enabled since the last check.
+    pub(super) fn is_linked(&self) -> bool {
         self.target.as_ref().is_some_and(|target| target.on_disk.is_linked())
     }
 

@@ -355,23 +355,55 @@ fn units_that_began_to_follow_during_a_reign_are_demoted_first() {
 }
 
 #[test]
-fn a_unit_that_no_check_has_seen_yet_is_started_and_stopped_if_it_is_linked() {
-    let bench = Bench::new();
-    let (config, run) = (bench.environment().config, bench.path("run"));
-    let disks = |target: Target| {
-        target.has_members(&[], true);
-        disks::Disks::of(&config, None, Some(&target))
-    };
-    let unlinked = || Target::by("/usr/sbin/bossd", &run);
-    assert_eq!(disks(unlinked()).to_promote().expect("recorded").hooks.len(), 0);
-    let name = std::fs::read_to_string(run.join("target")).expect("for a clean-up by hand");
-    assert_eq!(name, "boss@of-a-test.target");
-    // The demote of the same process, and that of a clean-up.
-    for started in [Some(Vec::new()), None] {
-        let hooks = |target| disks(target).to_demote(started.clone()).expect("readable").len();
-        assert_eq!((hooks(unlinked()), hooks(unlinked().just_linked())), (0, 1), "{started:?}");
+fn a_unit_that_no_check_has_seen_is_started_and_stopped_unless_its_disk_does_not_answer() {
+    /// Dropping it lets the threads end, which the runtime waits for.
+    struct Hanging;
+    impl Drop for Hanging {
+        fn drop(&mut self) {
+            ANSWERS.call_once(|| ());
+        }
     }
-    assert_eq!(disks(unlinked().just_linked()).to_promote().expect("recorded").hooks.len(), 1);
+    static ANSWERS: std::sync::Once = std::sync::Once::new();
+    fn hangs(_: &str) -> bool {
+        ANSWERS.wait();
+        true
+    }
+    run(async {
+        let _hanging = Hanging;
+        let bench = Bench::new();
+        bench.hook("10-a", NOTE);
+        bench.hook(".bossd", "echo \"$3 target\" >>@/log");
+        let links = |queue: &mut Queue, has_links| {
+            let target = Target::by(queue.bench.path("hooks.d/.bossd"), &queue.bench.path("run"));
+            target.has_members(&[], true);
+            let target = Rc::new(target.with_links(has_links));
+            queue.transitions.target = Some(target.clone());
+            target
+        };
+        let mut queue = Queue::new(bench);
+        links(&mut queue, |_| false);
+        queue.permit(3);
+        assert!(matches!(queue.next().await, Some(Outcome::Promoted { success: true, .. })));
+        let name = std::fs::read_to_string(queue.bench.path("run/target"));
+        assert_eq!(name.expect("for a clean-up by hand"), "boss@of-a-test.target");
+        let mut wanted = vec!["promote 10-a"];
+        // The process that has promoted, and a clean-up.
+        for _ in 0..2 {
+            for has_links in [hangs, |_: &str| true] {
+                links(&mut queue, has_links);
+                queue.demote(3, LONG, true);
+                assert!(matches!(queue.next().await, Some(Outcome::Demoted { success: true })));
+            }
+            wanted.extend(["demote 10-a", "demote target", "demote 10-a"]);
+            queue = Queue::new(queue.bench);
+            queue.transitions.started = None;
+        }
+        assert_eq!(queue.bench.lines("log"), wanted);
+        let target = links(&mut queue, |_| true);
+        let promoted =
+            disks::Disks::of(&queue.transitions.config, None, Some(&target)).to_promote();
+        assert_eq!(promoted.expect("recorded").hooks.len(), 2);
+    });
 }
 
 #[test]
