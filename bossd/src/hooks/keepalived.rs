@@ -14,7 +14,7 @@ use super::behind::{behind, is_executed, read_by};
 use super::directory::{Hook, HookKind, RefusedHook};
 use super::plan::HookState;
 use super::run_as;
-use super::startable;
+use super::startable::{self, Unstartable};
 use super::trust::{self, Distrust};
 use crate::account::Account;
 use crate::config::{KeepalivedConfig, KeepalivedSection, Script};
@@ -94,7 +94,8 @@ fn other_user(script: &Script) -> Option<&Account> {
 pub(crate) fn to_keep(config: &KeepalivedConfig) -> Vec<Hook> {
     let is_script = |hook: &Hook| match &hook.kind {
         HookKind::Script { arguments, behind: Some(_) } if !hook.has_starter() => {
-            read_by(&hook.path, arguments).is_some()
+            // Python also runs a directory.
+            read_by(&hook.path, arguments).is_some_and(|script| !script.is_dir())
         }
         HookKind::Pipe { .. } => false,
         _ => startable::is_script(hook.script()),
@@ -168,7 +169,11 @@ fn judge(script: &Script) -> Result<(), Distrust> {
     }
     judge_program(path)?;
     match behind(path, &script.arguments) {
-        Some(behind) if is_executed(path, &script.arguments) => judge_program(&behind),
+        Some(behind) if is_executed(path, &script.arguments) => match judge_program(&behind) {
+            // Programs such as nice(1) give such a file to a shell.
+            Err(Distrust::Unstartable(Unstartable::NoInterpreter { .. })) => Ok(()),
+            judged => judged,
+        },
         Some(behind) => trust::check(&behind),
         None => Ok(()),
     }
@@ -342,6 +347,17 @@ mod tests {
     }
 
     #[test]
+    fn a_directory_that_an_interpreter_runs_is_not_copied() {
+        let kept = |path: &str| {
+            let backup = script("notify-backup", &[path]);
+            let backup = Some(Script { path: "/usr/bin/python3".into(), ..backup });
+            let section = KeepalivedSection { backup, ..KeepalivedSection::default() };
+            to_keep(&KeepalivedConfig { sections: vec![section] }).len()
+        };
+        assert_eq!((kept("/etc"), kept("/etc/passwd")), (0, 1));
+    }
+
+    #[test]
     fn a_script_that_nice_starts_is_checked_and_kept_like_any_other() {
         use std::os::unix::fs::PermissionsExt;
         let home = tempfile::tempdir().expect("a directory");
@@ -357,6 +373,7 @@ mod tests {
         };
         assert!(why("#!/bin/sh\r\n", 0o755).contains("carriage return"));
         assert!(why("#!/bin/sh\n", 0o644).contains("chmod"));
+        assert_eq!(why("true\n", 0o755), "");
         assert_eq!(why("#!/bin/sh -e\n", 0o755), "");
         let kept = crate::hooks::kept::keep(home.path(), &to_keep(&config)).expect("copied");
         let kept = kept[0].kept.as_ref().expect("it is kept");

@@ -39,12 +39,14 @@ pub(crate) fn read(start: &[u8]) -> Start<'_> {
     let Some(rest) = start.strip_prefix(SCRIPT) else { return Start::Other };
     let end = rest.iter().position(|byte| *byte == b'\n');
     let line = &rest[..end.unwrap_or(rest.len())];
-    if trimmed(line).ends_with(b"\r") {
-        return Start::CarriageReturn;
-    }
     let line = trimmed_start(line);
     let name_end = line.iter().position(|byte| is_blank(*byte) || *byte == 0);
     let (interpreter, after) = line.split_at(name_end.unwrap_or(line.len()));
+    // Perl ignores it after an option.
+    let is_ignored = interpreter.ends_with(b"/perl") && trimmed(after).starts_with(b"-");
+    if trimmed(line).ends_with(b"\r") && !is_ignored {
+        return Start::CarriageReturn;
+    }
     // The name may continue after the bytes that the kernel reads.
     let is_cut = end.is_none() && name_end.is_none() && start.len() >= SEEN;
     if interpreter.is_empty() || is_cut {

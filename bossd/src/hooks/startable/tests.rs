@@ -42,9 +42,10 @@ fn each_fault_is_named_with_its_remedy() {
 #[test]
 fn scripts_and_programs_that_can_start_are_accepted() {
     let home = tempfile::tempdir().expect("a directory");
-    let texts: [&[u8]; 6] = [
+    let texts: [&[u8]; 7] = [
         b"#!/bin/sh\n",
         b"#! /bin/sh -e \nexit 0\r\n",
+        b"#!/usr/bin/perl -w\r\nexit 0;\r\n",
         b"#!/bin/sh",
         b"#!/usr/bin/env sh\n",
         b"#!/usr/bin/env -S sh -e\n",
