@@ -7,6 +7,7 @@ use std::fs::{self, File, Permissions};
 use std::io::{self, Write};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, PermissionsExt};
 use std::path::Path;
+use std::sync::Once;
 use std::thread;
 use std::time::Duration;
 
@@ -102,6 +103,12 @@ fn try_to_take(
                 match fs::remove_file(path) {
                     // The holder may be a clean-up that could not write its name either.
                     Err(error) if error.kind() == io::ErrorKind::ReadOnlyFilesystem => {
+                        SAID_READ_ONLY.call_once(|| warn!(
+                            message_id = journal::HELD_WHEN_DEAD,
+                            "{}: the previous bossd is dead, but its lock is still held, and cannot be replaced \
+                             on a read-only disk. Nothing is demoted here until it is free or writable",
+                            path.display()
+                        ));
                         return Ok(None);
                     }
                     removed => removed?,
@@ -194,15 +201,30 @@ impl LockHolder {
 /// Returns the process that has locked this file, if it can be seen from here.
 fn holder_by_kernel(lock: &Path) -> Option<u32> {
     let meta = lock.metadata().ok()?;
-    let file = format!("{:02x}:{:02x}:{}", major(meta.dev()), minor(meta.dev()), meta.ino());
+    let (device, inode) =
+        (format!("{:02x}:{:02x}", major(meta.dev()), minor(meta.dev())), meta.ino());
+    // Btrfs and overlayfs show the kernel another device than `stat`.
+    let has_open = |pid: u32| {
+        let files = fs::read_dir(format!("/proc/{pid}/fd")).into_iter().flatten().flatten();
+        let locks = files.map(|file| file.path()).filter(|file| {
+            // A look at another file could wait for its disk.
+            fs::read_link(file).is_ok_and(|to| to.file_name() == lock.file_name())
+        });
+        locks
+            .filter_map(|file| file.metadata().ok())
+            .any(|it| (it.dev(), it.ino()) == (meta.dev(), inode))
+    };
     fs::read_to_string("/proc/locks").ok()?.lines().find_map(|line| {
-        match line.split_whitespace().collect::<Vec<_>>()[..] {
-            [_, "FLOCK", _, _, pid, locked, ..] if locked == file => pid.parse().ok(),
-            _ => None,
-        }
-        .filter(|pid| *pid != 0)
+        let [_, "FLOCK", _, _, pid, file, ..] = line.split_whitespace().collect::<Vec<_>>()[..]
+        else {
+            return None;
+        };
+        let (its_device, _) = file.rsplit_once(':').filter(|(_, it)| it.parse() == Ok(inode))?;
+        pid.parse().ok().filter(|pid| *pid != 0 && (its_device == device || has_open(*pid)))
     })
 }
+
+static SAID_READ_ONLY: Once = Once::new();
 
 /// The third line of the lock file, if a clean-up holds it.
 const CLEAN_UP: &str = "clean-up";
@@ -295,7 +317,7 @@ mod tests {
 
     #[test]
     fn a_clean_up_that_could_not_write_the_lock_file_is_recognized() {
-        // Other file systems may show the kernel another device than `stat`.
+        // Other file systems may show the kernel another inode than `stat`.
         let home = tempfile::tempdir_in("/dev/shm").expect("a directory");
         let path = home.path().join("lock");
         let mut clean_up = std::process::Command::new("flock");

@@ -113,7 +113,7 @@ impl Disks {
     /// The same for a promote: records and copies the hooks before any of them is called (X5).
     pub(super) fn to_promote(&self) -> Result<PreparedHooks, String> {
         let strict = Self { question: self.question.clone().for_voter(), ..self.clone() };
-        let hooks = strict.trusted(!self.is_linked())?;
+        let hooks = strict.trusted(true)?;
         if self.shadow {
             return Ok(PreparedHooks { hooks, scripts: Vec::new() });
         }

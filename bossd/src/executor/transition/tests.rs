@@ -355,7 +355,7 @@ fn units_that_began_to_follow_during_a_reign_are_demoted_first() {
 }
 
 #[test]
-fn a_unit_that_no_check_has_seen_is_started_and_stopped_unless_its_disk_does_not_answer() {
+fn a_unit_that_no_check_has_seen_is_stopped_unless_its_disk_does_not_answer() {
     /// Dropping it lets the threads end, which the runtime waits for.
     struct Hanging;
     impl Drop for Hanging {
@@ -376,12 +376,10 @@ fn a_unit_that_no_check_has_seen_is_started_and_stopped_unless_its_disk_does_not
         let links = |queue: &mut Queue, has_links| {
             let target = Target::by(queue.bench.path("hooks.d/.bossd"), &queue.bench.path("run"));
             target.has_members(&[], true);
-            let target = Rc::new(target.with_links(has_links));
-            queue.transitions.target = Some(target.clone());
-            target
+            queue.transitions.target = Some(Rc::new(target.with_links(has_links)));
         };
         let mut queue = Queue::new(bench);
-        links(&mut queue, |_| false);
+        links(&mut queue, hangs as fn(&str) -> bool);
         queue.permit(3);
         assert!(matches!(queue.next().await, Some(Outcome::Promoted { success: true, .. })));
         let name = std::fs::read_to_string(queue.bench.path("run/target"));
@@ -399,10 +397,6 @@ fn a_unit_that_no_check_has_seen_is_started_and_stopped_unless_its_disk_does_not
             queue.transitions.started = None;
         }
         assert_eq!(queue.bench.lines("log"), wanted);
-        let target = links(&mut queue, |_| true);
-        let promoted =
-            disks::Disks::of(&queue.transitions.config, None, Some(&target)).to_promote();
-        assert_eq!(promoted.expect("recorded").hooks.len(), 2);
     });
 }
 
