@@ -128,6 +128,8 @@ pub(super) struct WriteTrial {
     due: Option<Moment>,
     is_running: bool,
     failures: u32,
+    /// A write has succeeded since the start.
+    has_written: bool,
     trouble: Option<String>,
 }
 
@@ -150,6 +152,7 @@ impl WriteTrial {
 
     /// A write has succeeded. The next trial is due in an hour at the latest.
     pub(super) fn repeat_later(&mut self, now: Moment) {
+        self.has_written = true;
         self.due.get_or_insert(now.plus(AFTER_SUCCESS));
     }
 
@@ -172,8 +175,10 @@ impl WriteTrial {
                 (self.trouble, self.failures) = (None, 0);
                 return self.repeat_later(now);
             }
-            // A single write without an answer says little.
-            TrialResult::CannotWrite(Failure::Unknown(_)) if self.failures == 0 => {}
+            // A single write without an answer says little, unless it is the only one. After a restart,
+            // the operator goes on to stop the other server.
+            TrialResult::CannotWrite(Failure::Unknown(_))
+                if self.has_written && self.failures == 0 => {}
             TrialResult::CannotWrite(why) => self.trouble = Some(format!("a write fails: {why}")),
             TrialResult::CannotRead => {}
         }

@@ -34,9 +34,12 @@ async fn new_files_need_at_least_a_read_in_time() {
 fn a_write_is_tried_until_it_succeeds_and_one_without_an_answer_is_no_trouble() {
     let mut trial = WriteTrial::default();
     assert!(!trial.begins(at(1)));
+    let no_answer = || TrialResult::CannotWrite(Failure::Unknown("no answer".to_owned()));
+    trial.ended(at(0), no_answer());
+    assert!(trial.trouble().is_some(), "it is the first one after the start");
+    trial.ended(at(0), TrialResult::MayWrite(Span::ZERO));
     trial.ask();
     assert!(trial.begins(at(1)) && !trial.begins(at(1)));
-    let no_answer = || TrialResult::CannotWrite(Failure::Unknown("no answer".to_owned()));
     trial.ended(at(1), no_answer());
     assert_eq!(trial.trouble(), None);
     assert!(!trial.begins(at(5)) && trial.begins(at(6)));
