@@ -103,6 +103,7 @@ pub fn judge(status: &Status) -> Posture {
         found.extend(store_findings::of_first_release(status));
         cluster::successors(status, &mut found);
         checks::failing(status, &mut found);
+        checks::waiting(status, &mut found);
         for member in &status.members {
             cluster::out_of_service(status, member, &mut found);
         }

@@ -17,6 +17,17 @@ pub(super) fn failing(status: &Status, found: &mut Vec<(Level, String)>) {
     }
 }
 
+/// Reports each server that cannot take over yet, because a check has no result. That one may still fail.
+pub(super) fn waiting(status: &Status, found: &mut Vec<(Level, String)>) {
+    let Some(boss) = &status.boss else { return };
+    for member in successors_of(status, &boss.node) {
+        if let Some(check) = member.blocking_check().filter(|it| it.state == CheckState::Waiting) {
+            let text = format!("{} cannot become boss, because {}", member.name, of_it(check));
+            found.push((Degraded, text));
+        }
+    }
+}
+
 fn judge(status: &Status, member: &Member, check: &Check) -> (Level, String) {
     let (name, fails) = (&member.name, of_it(check));
     if let Some(weight) = check.weight {

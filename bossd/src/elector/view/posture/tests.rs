@@ -213,6 +213,17 @@ fn a_check_that_fails_is_degraded_with_its_effect_and_the_remedy() {
 }
 
 #[test]
+fn a_check_without_a_result_is_a_reason_only_on_a_server_that_is_not_the_boss() {
+    let waiting = || vec![Check { state: CheckState::Waiting, ..failing(None).remove(0) }];
+    let mut status = well();
+    status.members[0].checks = waiting();
+    assert_eq!(judge(&status).level, Level::Safe);
+    status.members[1].checks = waiting();
+    let text = "beta cannot become boss, because its check haproxy has no result yet";
+    assert_eq!(judge(&status).reasons[1], text);
+}
+
+#[test]
 fn a_boss_that_is_ill_while_no_other_server_can_take_over_is_unsafe() {
     let mut status = well();
     status.members[0].checks = failing(None);
