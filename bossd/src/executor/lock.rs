@@ -317,7 +317,7 @@ mod tests {
 
     #[test]
     fn a_clean_up_that_could_not_write_the_lock_file_is_recognized() {
-        // Other file systems may show the kernel another inode than `stat`.
+        // On tmpfs, /proc/locks and `stat` name a file alike.
         let home = tempfile::tempdir_in("/dev/shm").expect("a directory");
         let path = home.path().join("lock");
         let mut clean_up = std::process::Command::new("flock");

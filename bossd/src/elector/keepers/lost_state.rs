@@ -30,8 +30,8 @@ pub struct LostState {
     copy: PathBuf,
 }
 
-/// Returns the copy of the settings that this server had when this elector started, if it is of a cluster with such
-/// an id.
+/// Returns the copy of the settings that this server had when this elector started, if it is of a
+/// cluster with such an id.
 pub(in crate::elector) fn found_copy(
     start: &StartUp,
     config: &Config,
