@@ -99,7 +99,10 @@ impl CheckedStore {
         }
         let profile = self.timing.profile.name();
         match correction(&self.timing, longest.max(first)) {
-            None => line("timing", &format!("profile {profile} suits it")),
+            None => line(
+                "timing",
+                &format!("profile {profile} suits it{}", exception(&self.timing, typical)),
+            ),
             Some(setting) => {
                 let effect = if self.is_too_slow(figures) {
                     "bossd does not wait for these answers, so the store has no vote"
@@ -143,6 +146,20 @@ fn correction(timing: &Timing, longest: Span) -> Option<String> {
         return Some("profile = \"pair\"".to_owned());
     }
     Some(format!("lease = \"{}s\"", lease_for(timing.heartbeat, longest)))
+}
+
+/// Returns when a timing that suits one request is too short all the same, or nothing. A new boss reads
+/// and writes the record, and its promise may have to wait behind that (N7).
+fn exception(timing: &Timing, typical: Span) -> String {
+    let needed = typical.times(2).plus(timing.heartbeat);
+    if needed <= timing.lease {
+        return String::new();
+    }
+    format!(
+        ", except just after a change of boss: if the other server stops then, the boss may have to stop \
+         for a moment. Set lease = \"{}s\" in [timing], or wait ten seconds before you stop it",
+        needed.as_millis().div_ceil(1_000)
+    )
 }
 
 #[cfg(test)]
@@ -209,6 +226,23 @@ mod tests {
             assert!(report.contains("only 5 of 32 writers"), "{report}");
             assert_eq!(subject.exit_status(&findings), status, "{report}");
             assert!(report.contains(verdict) && report.contains("lease = \"3s\""), "{report}");
+        }
+    }
+
+    /// `store_slow.txt` of the election shows these times.
+    #[test]
+    fn the_report_warns_if_the_lease_holds_only_one_request() {
+        let how = StoreChecking { address: Some("run:/bin/sh web".into()), ..Default::default() };
+        let mut subject =
+            CheckedStore::find(Path::new("/nowhere/cluster.toml"), &how).expect("valid");
+        subject.timing = Timing::of(Profile::Pair);
+        for (ms, warns) in [(600, false), (800, true), (950, true)] {
+            let time = Duration::from_millis(ms);
+            let figures =
+                Figures { typical: time, longest: time, first: time, racers: 32, delay: time };
+            let report = subject.report(&findings(None, figures));
+            assert_eq!(report.contains("Set lease = \"2s\""), warns, "{report}");
+            assert_eq!(report.contains("just after a change of boss"), warns, "{report}");
         }
     }
 
