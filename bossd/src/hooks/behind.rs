@@ -82,6 +82,11 @@ impl<'a> Line<'a> {
     /// Returns the script, if the program is an interpreter.
     fn script(&self) -> Option<PathBuf> {
         let name = Some(name_of(self.program.to_str()?)).filter(|it| INTERPRETERS.contains(it))?;
+        // Node.js tries several endings, so a name without one may be no file.
+        self.script_of(name).filter(|script| name != "node" || script.extension().is_some())
+    }
+
+    fn script_of(&self, name: &str) -> Option<PathBuf> {
         // After the first options comes the program text itself, or the name of a module. After the
         // last one comes a path that is not the script.
         let (text, other_path) = match name {
@@ -199,6 +204,7 @@ mod tests {
             ("/usr/bin/env -C /ka /bin/sh /ka/x.sh", Some("/ka/x.sh")),
             ("/usr/bin/env -C /ka sh ./x.sh", None),
             ("/usr/bin/node /ka/x.js", Some("/ka/x.js")),
+            ("/usr/bin/node /ka/x", None),
             ("/ka/node1 up", None),
             ("/bin/sh -c true", None),
             ("/usr/bin/perl -e 1", None),

@@ -18,6 +18,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::thread;
 
+use nix::fcntl::OFlag;
 use serde::{Deserialize, Serialize};
 
 use self::neighbours::Links;
@@ -27,7 +28,7 @@ use super::trust;
 /// What is kept of one hook.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Kept {
-    /// The copy; `None` if the program is too large.
+    /// The copy; `None` if the program is too large, or may not be read.
     pub copy: Option<PathBuf>,
     /// The original file.
     identity: Identity,
@@ -330,16 +331,16 @@ impl Identity {
     }
 }
 
-/// Opens a hook and reads it consistently. Returns its content only if that has no more than `most`
-/// bytes.
+/// Opens a hook and reads it consistently. Returns its content only if that may be read, and has no
+/// more than `most` bytes.
 fn read(path: &Path, most: u64) -> Result<(File, Identity, Option<Vec<u8>>), String> {
     let in_words = |error: io::Error| {
         format!("{}: {error}: it could not be copied for its demote", path.display())
     };
     for _ in 0..TRIES {
-        let file = File::open(path).map_err(in_words)?;
+        let (file, is_readable) = open(path).map_err(in_words)?;
         let identity = Identity::of(&file.metadata().map_err(in_words)?);
-        let text = if identity.size <= most {
+        let text = if is_readable && identity.size <= most {
             let mut text = Vec::new();
             (&file).take(most + 1).read_to_end(&mut text).map_err(in_words)?;
             Some(text)
@@ -354,6 +355,17 @@ fn read(path: &Path, most: u64) -> Result<(File, Identity, Option<Vec<u8>>), Str
         }
     }
     Err(format!("{} is being written: it could not be copied for its demote", path.display()))
+}
+
+/// Opens a hook, and returns whether it can be read. A program may be executable without that.
+fn open(path: &Path) -> io::Result<(File, bool)> {
+    match File::open(path) {
+        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
+            let file = File::options().read(true).custom_flags(OFlag::O_PATH.bits()).open(path)?;
+            Ok((file, false))
+        }
+        opened => Ok((opened?, true)),
+    }
 }
 
 /// Writes a file without fsync: a reboot empties the run directory, and ends what was promoted.

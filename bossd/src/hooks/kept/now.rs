@@ -64,7 +64,7 @@ impl Now {
         let then = if has_copy || matches!(self, Self::Renamed(_)) {
             "its demote will call the version that was promoted"
         } else {
-            "it was too large to be copied, so its demote will fail if bossd ends before"
+            "it could not be copied, so its demote will fail if bossd ends before"
         };
         Some(format!(
             "{hook} {what} since this node was promoted with it: {then}. {remedy}, or let another \

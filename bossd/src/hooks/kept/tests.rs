@@ -271,3 +271,22 @@ fn only_stale_links_of_new_files_are_removed_and_a_running_copy_learns_of_it() {
     assert!(differs(before) && !differs(kept.links()));
     assert!(!beside("lock").is_symlink() && beside("old").is_symlink());
 }
+
+#[test]
+fn a_program_that_may_only_be_executed_stays_open() {
+    let bench = Bench::new();
+    let path = bench.path("10-a");
+    fs::copy("/bin/true", &path).expect("ours");
+    chmod(&path, 0o111);
+    chmod(bench.home.path(), 0o755);
+    let as_another_user = move || {
+        // Root could read it. This changes only one thread.
+        let _ = nix::unistd::setfsuid(65_534.into());
+        assert!(File::open(&path).is_err());
+        read(&path, MOST)
+    };
+    let (file, identity, text) =
+        thread::spawn(as_another_user).join().expect("it ends").expect("open");
+    assert_eq!(text, None);
+    assert_eq!(identity, Identity::of(&file.metadata().expect("a file")));
+}
