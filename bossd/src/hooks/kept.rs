@@ -104,7 +104,8 @@ pub fn keep(run_directory: &Path, hooks: &[Hook]) -> Result<Vec<Hook>, String> {
             hook.kept = Some(entry.kept.clone());
             continue;
         }
-        let (file, identity, text) = read(&path, room.min(MOST))?;
+        let is_argument = path != hook.path && !hook.has_starter();
+        let (file, identity, text) = read(&path, room.min(MOST), is_argument)?;
         let mut memory = Memory { links: links.clone(), ..Memory::default() };
         let interpreter = text.as_deref().map_or_default(start::interpreter);
         let copy = if let Some(text) = text {
@@ -116,7 +117,6 @@ pub fn keep(run_directory: &Path, hooks: &[Hook]) -> Result<Vec<Hook>, String> {
             memory.file = Some(Arc::new(OpenFile(Some(file))));
             None
         };
-        let is_argument = path != hook.path && !hook.has_starter();
         let kept = Kept { copy, identity, is_argument, interpreter, memory };
         hook.kept = Some(kept.clone());
         index.push(IndexEntry { name: hook.name.clone(), path, kept });
@@ -333,12 +333,16 @@ impl Identity {
 
 /// Opens a hook and reads it consistently. Returns its content only if that may be read, and has no
 /// more than `most` bytes.
-fn read(path: &Path, most: u64) -> Result<(File, Identity, Option<Vec<u8>>), String> {
+fn read(
+    path: &Path,
+    most: u64,
+    is_argument: bool,
+) -> Result<(File, Identity, Option<Vec<u8>>), String> {
     let in_words = |error: io::Error| {
         format!("{}: {error}: it could not be copied for its demote", path.display())
     };
     for _ in 0..TRIES {
-        let (file, is_readable) = open(path).map_err(in_words)?;
+        let (file, is_readable) = open(path, is_argument).map_err(in_words)?;
         let identity = Identity::of(&file.metadata().map_err(in_words)?);
         let text = if is_readable && identity.size <= most {
             let mut text = Vec::new();
@@ -357,10 +361,11 @@ fn read(path: &Path, most: u64) -> Result<(File, Identity, Option<Vec<u8>>), Str
     Err(format!("{} is being written: it could not be copied for its demote", path.display()))
 }
 
-/// Opens a hook, and returns whether it can be read. A program may be executable without that.
-fn open(path: &Path) -> io::Result<(File, bool)> {
+/// Opens a hook, and returns whether it can be read. A program may be executable without that. A file
+/// that is the argument of an interpreter is of no use then, and its demote would fail.
+fn open(path: &Path, is_argument: bool) -> io::Result<(File, bool)> {
     match File::open(path) {
-        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
+        Err(error) if error.kind() == io::ErrorKind::PermissionDenied && !is_argument => {
             let file = File::options().read(true).custom_flags(OFlag::O_PATH.bits()).open(path)?;
             Ok((file, false))
         }

@@ -1,6 +1,6 @@
 //! Finds the file to start for a call: the hook's own file, if it can be trusted. For a promoted
 //! hook this is the file if it is unchanged, or else the saved copy, which has the same name and
-//! neighbouring files. A file that was too large for a copy is still open. A demote does not wait
+//! neighbouring files. A file that could not be copied is still open. A demote does not wait
 //! for a disk to find out: it runs the copy, and looks afterwards whether that was enough.
 
 use std::path::{Path, PathBuf};

@@ -283,7 +283,9 @@ fn a_program_that_may_only_be_executed_stays_open() {
         // Root could read it. This changes only one thread.
         let _ = nix::unistd::setfsuid(65_534.into());
         assert!(File::open(&path).is_err());
-        read(&path, MOST)
+        let as_argument = read(&path, MOST, true).map(drop);
+        assert!(as_argument.is_err(), "an interpreter could not read it for the demote");
+        read(&path, MOST, false)
     };
     let (file, identity, text) =
         thread::spawn(as_another_user).join().expect("it ends").expect("open");
